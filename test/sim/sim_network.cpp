@@ -23,7 +23,7 @@ constexpr Duration kDiskLag = std::chrono::milliseconds(20);
 
 // The same seed, the same life. SR_HASH_SEED shows whether anything depends on the order of a
 // table.
-std::uint64_t supervisorring::fixed_hash_seed() {
+std::uint64_t supervisorring::choose_hash_seed() {
   const char* const given = std::getenv("SR_HASH_SEED");
   return given == nullptr ? 1 : std::strtoull(given, nullptr, 10);
 }

@@ -22,7 +22,7 @@ Term atom_from_latin1(std::string_view bytes, AtomFault& fault);
 // ---- what each message needs ------------------------------------------------------------------
 
 inline std::uint64_t hash_bytes(std::string_view bytes) noexcept {
-  std::uint64_t hash = mixed(hash_seed.start, bytes.size());
+  std::uint64_t hash = mixed(hash_start(), bytes.size());
   const char* at = bytes.data();
   std::size_t left = bytes.size();
   for (; left >= 8; at += 8, left -= 8) {

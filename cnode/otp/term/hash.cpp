@@ -8,7 +8,7 @@ namespace supervisorring {
 namespace {
 
 using detail::behind;
-using detail::hash_seed;
+using detail::hash_start;
 using detail::mixed;
 using detail::Node;
 
@@ -95,7 +95,7 @@ class Hasher {
     }
   }
 
-  std::uint64_t hash_ = hash_seed.start;
+  std::uint64_t hash_ = hash_start();
   detail::SmallStack<Run, 16> runs_;
 };
 
@@ -113,7 +113,7 @@ bool mix_simple(const Term& term, std::uint64_t& hash) noexcept {
 
 std::size_t Term::hash() const noexcept {
   // What is looked up with every message is hashed as Hasher does it, but without its stack.
-  std::uint64_t hash = mixed(hash_seed.start, static_cast<std::uint64_t>(type_));
+  std::uint64_t hash = mixed(hash_start(), static_cast<std::uint64_t>(type_));
   if (mix_simple(*this, hash)) return static_cast<std::size_t>(hash);
   if (type_ == TermType::pid) {
     hash = mixed(mixed(hash, static_cast<std::uint64_t>(TermType::atom)),

@@ -2,6 +2,11 @@
 
 #include <random>
 
+[[gnu::weak]] std::uint64_t supervisorring::choose_hash_seed() {
+  std::random_device random;  // of the system
+  return std::uint64_t{random()} << 32 | random();
+}
+
 namespace supervisorring::detail {
 namespace {
 
@@ -15,20 +20,13 @@ std::uint64_t next(std::uint64_t& state) {
 
 }  // namespace
 
-HashSeed::HashSeed() {
-  if (fixed_hash_seed != nullptr) {
-    std::uint64_t state = fixed_hash_seed();
-    start = next(state);
-    factor = next(state);
-  } else {
-    std::random_device random;  // of the system
-    start = std::uint64_t{random()} << 32 | random();
-    factor = std::uint64_t{random()} << 32 | random();
-  }
-  factor |= 1;
-}
+constinit std::uint64_t hash_factor = 0;
 
-// Constants made of Terms have the usual priority, which comes later.
-[[gnu::init_priority(101)]] const HashSeed hash_seed;
+std::uint64_t seed_hashes() {
+  std::uint64_t state = choose_hash_seed();
+  const std::uint64_t start = next(state);
+  hash_factor = next(state) | 1;
+  return start;
+}
 
 }  // namespace supervisorring::detail

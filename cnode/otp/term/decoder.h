@@ -9,7 +9,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <charconv>
 #include <cmath>
 #include <memory>
 
@@ -17,6 +16,7 @@
 #include "otp/term/big_endian.h"
 #include "otp/term/extent.h"
 #include "otp/term/fun_header.h"
+#include "otp/term/number_text.h"
 #include "otp/term/tags.h"
 #include "otp/term/term_node.h"
 #include "otp/util/small_stack.h"
@@ -194,11 +194,9 @@ class Decoder {
     if (!has(31)) return Step::failed;
     BytesView text = take(31);
     text = text.substr(0, text.find('\0'));
-    double value = 0;
-    const auto [end, code] = std::from_chars(text.data(), text.data() + text.size(), value);
-    if (code != std::errc() || end != text.data() + text.size() || !std::isfinite(value))
-      return fail("FLOAT_EXT that is no finite float");
-    return give(Term::real(value));
+    const auto value = float_from_text(text);
+    if (!value) return fail("FLOAT_EXT that is no finite float");
+    return give(Term::real(*value));
   }
   Step read_big(std::size_t size) {
     if (!has(1 + size)) return Step::failed;

@@ -2,10 +2,17 @@
 
 #include <algorithm>
 #include <bit>
+#include <cerrno>
 #include <charconv>
+#include <clocale>
 #include <cmath>
 #include <cstdint>
+#include <cstdlib>
 #include <vector>
+
+#ifdef __APPLE__
+#include <xlocale.h>
+#endif
 
 namespace supervisorring::detail {
 namespace {
@@ -85,6 +92,24 @@ Term from_power_of_two(bool negative, std::string_view digits, unsigned bits_a_d
 }
 
 }  // namespace
+
+// Apple's library has std::from_chars for floats only since macOS 26.
+std::optional<double> float_from_text(std::string_view text) {
+  // strtod would also take white space, a plus sign, hexadecimal digits and names such as "inf".
+  if (text.empty() || text.starts_with('+') ||
+      text.find_first_not_of("0123456789.eE+-") != std::string_view::npos)
+    return std::nullopt;
+
+  static const auto kPlainLocale = ::newlocale(LC_ALL_MASK, "C", nullptr);
+  const std::string terminated(text);
+  char* end = nullptr;
+  errno = 0;
+  const double value = ::strtod_l(terminated.c_str(), &end, kPlainLocale);
+
+  // A subnormal number is valid, although it sets ERANGE.
+  if (*end != '\0' || std::isinf(value) || (errno == ERANGE && value == 0)) return std::nullopt;
+  return value;
+}
 
 unsigned digit_value(char c) noexcept {
   if (c >= '0' && c <= '9') return static_cast<unsigned>(c - '0');

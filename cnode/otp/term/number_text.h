@@ -19,6 +19,9 @@ void append_integer(const Term& integer, std::string& out);
 // `digits`: of that base (2..36), at least one, all checked; nullopt when there are too many.
 std::optional<Term> integer_from_digits(bool negative, std::string_view digits, unsigned base);
 
+// Reads a whole decimal text, in any locale. Returns nullopt if a double cannot hold the number.
+std::optional<double> float_from_text(std::string_view text);
+
 // 0..35; 99 for what is no digit.
 unsigned digit_value(char c) noexcept;
 

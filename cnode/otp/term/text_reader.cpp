@@ -112,11 +112,9 @@ bool TextReader::read_float(std::size_t begin, Term& term) {
     at_ += 1 + sign;
     read_digits(10);
   }
-  double value = 0;
-  const auto [end, code] = std::from_chars(text_.data() + begin, text_.data() + at_, value);
-  if (code != std::errc() || end != text_.data() + at_ || !std::isfinite(value))
-    return refuse("a float that does not fit 64 bits");
-  term = Term::real(value);
+  const auto value = float_from_text(text_.substr(begin, at_ - begin));
+  if (!value) return refuse("a float that does not fit 64 bits");
+  term = Term::real(*value);
   return true;
 }
 

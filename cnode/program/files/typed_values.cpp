@@ -8,6 +8,8 @@
 #include <cmath>
 #include <cstdlib>
 
+#include "otp/term/number_text.h"
+
 namespace supervisorring {
 namespace {
 
@@ -42,9 +44,13 @@ std::optional<Number> decimal_in(std::string text) {
   const auto is_digit = [](char each) { return each >= '0' && each <= '9'; };
   if (text.empty() || !is_digit(text.front()) || !is_digit(text.back())) return std::nullopt;
   std::erase(text, '_');
-  Number number{};
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc() && *end == '\0' ? std::optional(number) : std::nullopt;
+  if constexpr (std::is_same_v<Number, double>) {
+    return detail::float_from_text(text);
+  } else {
+    Number number{};
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    return error == std::errc() && *end == '\0' ? std::optional(number) : std::nullopt;
+  }
 }
 
 std::vector<std::string> items_between(const char* separators, std::string_view text) {

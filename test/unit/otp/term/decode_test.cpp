@@ -123,7 +123,10 @@ TEST(TermDecode, FloatsMustBeFinite) {
   };
   EXPECT_EQ(*decode_whole(text_float("1.50000000000000000000e+00")), T("1.5"));
   EXPECT_EQ(*decode_whole(text_float("-2.5e-3")), T("-2.5e-3"));
-  for (const char* text : {"inf", "nan", "", "1.5x", "1e999", " 1.5"}) refusal(text_float(text));
+  for (const char* text :
+       {"inf", "nan", "", "1.5x", "1e999", "1e-999", " 1.5", "+1.5", "0x1p1", "1e"})
+    refusal(text_float(text));
+  EXPECT_EQ(decode_whole(text_float("5.0e-324"))->to_double(), 5.0e-324);
 }
 
 TEST(TermDecode, AtomsAreUtf8OfAtMost255Characters) {

@@ -76,6 +76,10 @@ set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/page_text.cpp PROPERTIES
 target_include_directories(sr_storage SYSTEM PRIVATE ${XXHASH_INCLUDE_DIR})
 # libpq is loaded at run time (storage/libpq/libpq.h), so only its header is needed here.
 target_include_directories(sr_databases SYSTEM PRIVATE ${PostgreSQL_INCLUDE_DIR})
+if(APPLE)
+  # Homebrew has it in a folder that dlopen does not search.
+  target_compile_definitions(sr_databases PRIVATE SR_LIBPQ_FILE="${PostgreSQL_LIBRARY}")
+endif()
 
 # What a user's program links: supervisorring::cnode (supervisorring/cnode.h), here and after `find_package(supervisorring)`.
 add_library(cnode INTERFACE)

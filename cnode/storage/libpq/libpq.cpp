@@ -4,12 +4,15 @@
 
 #include <string>
 
+#ifndef SR_LIBPQ_FILE
+#define SR_LIBPQ_FILE "libpq.so.5"
+#endif
+
 namespace supervisorring {
 
-Result<Libpq> load_libpq() {
-  if (linked_libpq != nullptr) return linked_libpq();
+[[gnu::weak]] Result<Libpq> load_libpq() {
   const std::string needed = "PostgreSQL needs libpq 14 or later (the Debian package libpq5): ";
-  void* const library = ::dlopen("libpq.so.5", RTLD_NOW | RTLD_LOCAL);
+  void* const library = ::dlopen(SR_LIBPQ_FILE, RTLD_NOW | RTLD_LOCAL);
   if (library == nullptr) return Error{needed + ::dlerror()};
   Libpq pq{};
 #define SUPERVISORRING_LOAD(name)                                         \

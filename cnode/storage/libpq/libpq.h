@@ -1,7 +1,7 @@
 // The functions of libpq, which is loaded only when a node is to use PostgreSQL.
 //
 // So other nodes neither need the library nor take the time to load it. A program that links it
-// statically defines linked_libpq().
+// statically defines load_libpq() itself.
 #pragma once
 
 #include <libpq-fe.h>
@@ -29,7 +29,6 @@ struct Libpq {
   decltype(&::SSL_pending) ssl_pending;  // of the OpenSSL that libpq uses, if any
 };
 
-[[gnu::weak]] Libpq linked_libpq();
 Result<Libpq> load_libpq();
 
 }  // namespace supervisorring

@@ -3,9 +3,9 @@
 
 namespace supervisorring {
 
-Libpq linked_libpq() {
+Result<Libpq> load_libpq() {
 #define SUPERVISORRING_ADDRESS(name) &::name,
-  return {SUPERVISORRING_LIBPQ(SUPERVISORRING_ADDRESS) SSL_pending};
+  return Libpq{SUPERVISORRING_LIBPQ(SUPERVISORRING_ADDRESS) SSL_pending};
 #undef SUPERVISORRING_ADDRESS
 }
 

@@ -206,10 +206,11 @@ of_former_name(Root) ->
     [Dir || [Only] <- [Names], Dir <- [filename:join(Root, Only)],
             env("RELEASE_ROOT") =/= [] orelse not has_this_host(members(Dir)), is_unlocked(Dir)].
 
-%% OTP has no flock(2).
+%% OTP has no flock(2), and macOS no such command.
 is_unlocked(Dir) ->
-    Lock = string:replace(filename:join(Dir, "lock"), "'", "'\\''", all),
-    os:cmd(lists:flatten(["flock -n '", Lock, "' echo free"])) =:= "free\n".
+    Words = [["'", string:replace(Word, "'", "'\\''", all), "' "]
+             || Word <- [supervisorring_config:program(), "unlocked", Dir]],
+    os:cmd(unicode:characters_to_list([Words, ">/dev/null 2>&1 && echo free"])) =:= "free\n".
 
 %% Each version of a release may have its own link to one directory.
 inode(Dir) ->

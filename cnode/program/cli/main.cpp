@@ -21,6 +21,7 @@
 #include "program/cli/restore_command.h"
 #include "program/cli/run_command.h"
 #include "program/cli/state_commands.h"
+#include "program/files/data_directory.h"
 #include "program/runtime/port_program.h"
 #include "program/system/system.h"
 #include "storage/postgres/schema.h"
@@ -280,6 +281,8 @@ int main_with(int argc, char** argv) {
   LeaveOptions leave_how;
   const CLI::App* run_command = add_run(app, run_options);
   const CLI::App* port_command = add_port(app, port_options);
+  std::string directory;
+  const CLI::App* unlocked_command = add_unlocked(app, directory);
   const CLI::App* place_command = add_place(app, place_options);
   CLI::App* status_command =
       app.add_subcommand("status", "print what a running node sees: members, children, moves");
@@ -378,6 +381,8 @@ int main_with(int argc, char** argv) {
   }
   if (*run_command) return to_int(run(std::move(run_options)));
   if (*port_command) return to_int(run_port(port_options));
+  if (*unlocked_command)
+    return to_int(DataDirectory::is_unlocked(directory) ? ExitStatus::ok : ExitStatus::data_dir);
   if (*place_command) return to_int(place(place_options, std::cin, std::cout, std::cerr));
   const StatusForm form = as_json   ? StatusForm::json
                           : as_term ? StatusForm::term

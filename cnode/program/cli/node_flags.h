@@ -187,4 +187,12 @@ inline CLI::App* add_port(CLI::App& app, PortOptions& options) {
   return port;
 }
 
+// Like `port`, this is only for the OTP application, which cannot call flock(2).
+inline CLI::App* add_unlocked(CLI::App& app, std::string& directory) {
+  CLI::App* command =
+      app.add_subcommand("unlocked", "exit with 0 if no node runs in a data directory");
+  command->add_option("Directory", directory)->required();
+  return command;
+}
+
 }  // namespace supervisorring

@@ -77,6 +77,12 @@ Result<DataDirectory> DataDirectory::open(const std::string& path) {
                        std::move(lock));
 }
 
+bool DataDirectory::is_unlocked(const std::string& path) {
+  const std::string file = path + "/lock";
+  const FileDescriptor lock(::open(file.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW));
+  return lock ? ::flock(lock.get(), LOCK_EX | LOCK_NB) == 0 : errno == ENOENT;
+}
+
 DataDirectory DataDirectory::share() const {
   return {path_, FileDescriptor(::open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)),
           FileDescriptor(-1)};

@@ -18,6 +18,8 @@ class DataDirectory {
  public:
   // Creates what is missing of `path` (mode 0700) and locks it.
   static Result<DataDirectory> open(const std::string& path);
+  // Returns true if it is certain that no node runs in the directory. It changes nothing there.
+  static bool is_unlocked(const std::string& path);
 
   // Call it before a write: somebody may have moved or deleted the directory. True: it is still the
   // same. False: another one is at the path, created where it was missing, and is open now.

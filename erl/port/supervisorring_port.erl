@@ -48,7 +48,7 @@
          orders :: supervisorring_orders:orders(),
          silent = 0 :: non_neg_integer(),      % ticks
          traffic = 0 :: non_neg_integer(),     % at the last silent tick
-         cpu_ms = 0 :: non_neg_integer(),      % likewise
+         cpu_ms = 0 :: integer(),              % likewise
          started_at = 0 :: integer(),
          at_work_since = 0 :: integer(),       % its start, until it has attached
          short_lives = 0 :: non_neg_integer(),
@@ -312,9 +312,9 @@ kill(#state{process = Process} = State) ->
 skip_work(Elapsed, #state{phase = Phase, silent = Silent, os_pid = OsPid} = Before)
   when Phase =:= attached, Silent >= 2, Silent < ?SILENT_TICKS;
        Phase =:= starting, Silent >= 2, Silent < ?SILENT_TICKS_AT_START ->
-    State = Before#state{traffic = supervisorring_program:traffic(OsPid),
-                         cpu_ms = supervisorring_program:cpu_ms(OsPid)},
-    case Silent > 2 andalso supervisorring_program:activity(OsPid) of
+    State = Before#state{traffic = supervisorring_os_process:traffic(OsPid),
+                         cpu_ms = supervisorring_os_process:cpu_ms(OsPid)},
+    case Silent > 2 andalso supervisorring_os_process:activity(OsPid) of
         runnable ->
             Starved = max(0, Elapsed - (State#state.cpu_ms - Before#state.cpu_ms)),
             excuse_silence(State#state{sign_of_life = State#state.sign_of_life + Starved});

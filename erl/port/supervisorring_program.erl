@@ -5,7 +5,7 @@
 %% program cannot be started or refuses, they are spaced.
 -module(supervisorring_program).
 
--export([open/0, close/2, await_exit/2, kill/1, traffic/1, cpu_ms/1, activity/1]).
+-export([open/0, close/2, await_exit/2, kill/1]).
 -export([nothing_unread/0, write/3, write_again/2]).
 -export([short_lives/3, short_lives/0, back_off/1, describe/1, announce/1]).
 
@@ -14,7 +14,7 @@
 %% What a program that does not read has left: frames, and their length.
 -type unread() :: {queue:queue(erlang:iovec()), Bytes :: non_neg_integer()}.
 %% The system reuses the pid of a program that has ended, so its start time identifies it as well.
--opaque process() :: {port(), OsPid :: non_neg_integer(), StartTime :: [integer()]}.
+-opaque process() :: {port(), OsPid :: non_neg_integer(), supervisorring_os_process:start_time()}.
 -export_type([reason/0, unread/0, process/0]).
 
 -define(SHORT_LIFE_MS, 1000).
@@ -22,8 +22,6 @@
 -define(FIRST_BACK_OFF_MS, 100).
 -define(MAX_BACK_OFF_MS, 5000).
 -define(WRITE_AGAIN_MS, 1).
--define(PAGE_BYTES, 4096).
--define(CLOCK_TICK_MS, 10). % Linux reports CPU time in this unit, whatever its timer is.
 %% A program that does not read is killed after a second; this much does not come in that time.
 -define(MAX_UNREAD, 268435456).
 %% A longer frame may be beyond what the program takes, which the inputs of it alone are not.
@@ -40,8 +38,10 @@ open(Program) ->
                    use_stdio, {env, supervisorring_config:program_env()}]) of
         Port ->
             case erlang:port_info(Port, os_pid) of
-                {os_pid, OsPid} -> {ok, Port, OsPid, {Port, OsPid, start_time(OsPid)}};
-                undefined -> {error, ended_at_once}
+                {os_pid, OsPid} ->
+                    {ok, Port, OsPid, {Port, OsPid, supervisorring_os_process:start_time(OsPid)}};
+                undefined ->
+                    {error, ended_at_once}
             end
     catch
         error:Reason -> {error, {cannot_start, Program, Reason}}
@@ -71,55 +71,9 @@ kill({_Port, OsPid, _StartTime} = Process) ->
         false -> ok
     end.
 
-%% Without /proc, only an open port shows that the pid is still the program's.
+%% Without /proc and ps, only an open port shows that the pid is still the program's.
 exists({Port, _OsPid, []}) -> erlang:port_info(Port, os_pid) =/= undefined;
-exists({_Port, OsPid, StartTime}) -> start_time(OsPid) =:= StartTime.
-
-start_time(OsPid) -> proc_numbers(OsPid, "stat", "^.*\\)(?: \\S+){19} (\\d+)").
-
-%% Returns the bytes that the program has read, written and paged in, as far as the system says. A
-%% port counts only whole frames.
--spec traffic(OsPid :: non_neg_integer()) -> non_neg_integer().
-traffic(OsPid) ->
-    lists:sum(proc_numbers(OsPid, "io", "rchar: (\\d+)\nwchar: (\\d+)"))
-        + ?PAGE_BYTES * lists:sum(proc_numbers(OsPid, "stat", "^.*\\)(?: \\S+){7} (\\d+)")).
-
-%% Returns the CPU time that all its threads have used.
--spec cpu_ms(OsPid :: non_neg_integer()) -> non_neg_integer().
-cpu_ms(OsPid) ->
-    ?CLOCK_TICK_MS * lists:sum(proc_numbers(OsPid, "stat", "^.*\\)(?: \\S+){11} (\\d+) (\\d+)")).
-
-%% Looks at all threads, since the event loop moves between them. A runnable one has a processor or
-%% waits for one.
--spec activity(OsPid :: non_neg_integer()) -> runnable | awaits_disk | idle.
-activity(OsPid) ->
-    States = [State || Thread <- threads(OsPid),
-                       State <- proc_fields(OsPid, "task/" ++ Thread ++ "/stat", "^.*\\) (.) ")],
-    case {lists:member("R", States), lists:member("D", States)} of
-        {true, _} -> runnable;
-        {false, true} -> awaits_disk;
-        {false, false} -> idle
-    end.
-
-%% file:list_dir/1 would wait for the file server, which the user's code can hold up.
-threads(OsPid) ->
-    case prim_file:list_dir(filename:join(["/proc", integer_to_list(OsPid), "task"])) of
-        {ok, Threads} -> Threads;
-        {error, _} -> []
-    end.
-
-proc_numbers(OsPid, Name, Pattern) ->
-    lists:map(fun list_to_integer/1, proc_fields(OsPid, Name, Pattern)).
-
-proc_fields(OsPid, Name, Pattern) ->
-    try
-        {ok, File} = file:open(filename:join(["/proc", integer_to_list(OsPid), Name]), [read, raw]),
-        {ok, Text} = try file:read(File, 1024) after file:close(File) end,
-        {match, Fields} = re:run(Text, Pattern, [{capture, all_but_first, list}]),
-        Fields
-    catch
-        error:{badmatch, _} -> []
-    end.
+exists({_Port, OsPid, StartTime}) -> supervisorring_os_process:start_time(OsPid) =:= StartTime.
 
 %% Writing
 

@@ -39,12 +39,13 @@ function(sr_module name)
     set_source_files_properties(${matching} PROPERTIES UNITY_GROUP ${group})
   endforeach()
   # A build of one source at a time has no precompiled header, and so shows a missing include.
-  if(SUPERVISORRING_UNITY AND name STREQUAL "otp")
-    target_precompile_headers(sr_otp PRIVATE <algorithm> <chrono> <deque> <functional> <map>
+  # sr_otp has -O2, and newer versions of g++ refuse its header for the others, which have -O1.
+  if(SUPERVISORRING_UNITY AND name MATCHES "^(otp|cluster)$")
+    target_precompile_headers(sr_${name} PRIVATE <algorithm> <chrono> <deque> <functional> <map>
       <memory> <optional> <random> <ranges> <set> <string> <unordered_map> <unordered_set>
       <variant> <vector> <supervisorring/term.h>)
   elseif(SUPERVISORRING_UNITY)
-    target_precompile_headers(sr_${name} REUSE_FROM sr_otp)
+    target_precompile_headers(sr_${name} REUSE_FROM sr_cluster)
   endif()
 endfunction()
 

@@ -37,8 +37,15 @@ add_compile_options(-Wall -Wextra -Wno-missing-field-initializers)
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=500000>)
 # g++ 12 sees these where they are not, in optimized std::variant and std::string code.
 foreach(warning maybe-uninitialized restrict array-bounds stringop-overflow)
-  add_compile_options($<$<CONFIG:Release>:-Wno-${warning}>)
+  add_compile_options($<$<AND:$<CXX_COMPILER_ID:GNU>,$<CONFIG:Release>>:-Wno-${warning}>)
 endforeach()
+
+if(APPLE)
+  # Homebrew does not link these into its prefix.
+  foreach(formula libpq sqlite)
+    list(APPEND CMAKE_PREFIX_PATH /opt/homebrew/opt/${formula} /usr/local/opt/${formula})
+  endforeach()
+endif()
 
 find_package(Threads REQUIRED)
 find_package(OpenSSL REQUIRED COMPONENTS Crypto)
@@ -53,6 +60,16 @@ find_package(nlohmann_json REQUIRED)
 find_package(CLI11 REQUIRED)
 find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
 include(cnode/program/package/FindErlInterface.cmake)
+
+# The libraries may be anywhere. Their targets are not linked, since most are used as headers alone,
+# and the static binary needs the static form of the others.
+foreach(library OpenSSL::Crypto spdlog::spdlog prometheus-cpp::core nlohmann_json::nlohmann_json)
+  include_directories(SYSTEM $<TARGET_PROPERTY:${library},INTERFACE_INCLUDE_DIRECTORIES>)
+endforeach()
+include_directories(SYSTEM ${SQLite3_INCLUDE_DIR})
+cmake_path(GET OPENSSL_CRYPTO_LIBRARY PARENT_PATH SR_OPENSSL_FOLDER)
+cmake_path(GET SQLite3_LIBRARY PARENT_PATH SR_SQLITE_FOLDER)
+set(CMAKE_INSTALL_RPATH_USE_LINK_PATH ON)
 
 if(SUPERVISORRING_TESTS)
   enable_testing()

@@ -64,6 +64,8 @@ sr_module(databases USES sr_storage $<BUILD_INTERFACE:Boost::headers> sqlite3 ${
   SOURCES storage/sqlite/* storage/libpq/*)
 sr_module(program USES sr_api sr_databases ssl crypto APART system
   SOURCES program/net/* program/files/* program/runtime/* program/system/*)
+target_link_directories(sr_otp PUBLIC $<BUILD_INTERFACE:${SR_OPENSSL_FOLDER}>)
+target_link_directories(sr_databases PUBLIC $<BUILD_INTERFACE:${SR_SQLITE_FOLDER}>)
 # Beast takes as long to compile as the rest of the module, so the two run in parallel.
 set_source_files_properties(program/net/http_server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
@@ -89,15 +91,25 @@ target_link_libraries(cnode INTERFACE sr_program)
 set(SR_EXPORTED_MODULES sr_otp sr_cluster sr_worker)
 list(TRANSFORM SR_EXPORTED_MODULES REPLACE ".+" "$<TARGET_FILE:$<TARGET_NAME:\\0>>"
   OUTPUT_VARIABLE exported)
-foreach(option LINKER:--export-dynamic,--whole-archive ${exported} LINKER:--no-whole-archive)
+if(APPLE)
+  list(TRANSFORM exported PREPEND LINKER:-force_load,)
+  set(export_options -rdynamic ${exported})
+else()
+  set(export_options LINKER:--export-dynamic,--whole-archive ${exported} LINKER:--no-whole-archive)
+endif()
+foreach(option ${export_options})
   target_link_options(cnode INTERFACE "$<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:${option}>")
 endforeach()
 add_library(supervisorring::cnode ALIAS cnode)
 # What a shared object with workers links: headers alone, since the program has the library.
 add_library(worker INTERFACE)
 target_link_libraries(worker INTERFACE sr_headers)
-# A worker's static copies of these must not be replaced by the program's shared ones.
-target_link_options(worker INTERFACE LINKER:--exclude-libs,libssl.a:libcrypto.a:libsqlite3.a)
+if(APPLE)
+  target_link_options(worker INTERFACE LINKER:-undefined,dynamic_lookup)
+else()
+  # A worker's static copies of these must not be replaced by the program's shared ones.
+  target_link_options(worker INTERFACE LINKER:--exclude-libs,libssl.a:libcrypto.a:libsqlite3.a)
+endif()
 add_library(supervisorring::worker ALIAS worker)
 
 install(TARGETS cnode worker sr_headers EXPORT supervisorring)

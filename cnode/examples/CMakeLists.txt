@@ -1,7 +1,7 @@
 # They find the library's symbols in the program that loads them.
 foreach(workers counter visits)
   add_library(${workers} MODULE ${workers}.cpp)
-  target_include_directories(${workers} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/../include)
+  target_link_libraries(${workers} PRIVATE supervisorring::worker)
 endforeach()
 
 add_executable(embedded embedded.cpp)
@@ -11,8 +11,7 @@ target_link_libraries(embedded PRIVATE supervisorring::cnode)
 find_package(SQLite3)
 if(SQLite3_FOUND)
   add_library(tenant_db MODULE tenant_db.cpp)
-  target_include_directories(tenant_db PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/../include)
-  target_link_libraries(tenant_db PRIVATE sqlite3)
+  target_link_libraries(tenant_db PRIVATE supervisorring::worker ${SQLite3_LIBRARY})
   if(SUPERVISORRING_TESTS)
     find_package(GTest REQUIRED)
     add_executable(tenant_db_test tenant_db_test.cpp)

@@ -18,16 +18,30 @@ target_compile_definitions(sr_main PRIVATE
   SR_COMPILER="${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}")
 
 add_executable(ringnode)
-target_link_libraries(ringnode PRIVATE sr_main)
-list(JOIN SR_EXPORTED_MODULES "," whole_archives)
-set_target_properties(ringnode PROPERTIES LINK_LIBRARY_OVERRIDE "WHOLE_ARCHIVE,${whole_archives}")
+# This one runs the code for macOS on Linux. The linker prefers its source to sr_program's.
+add_executable(ringnode_portable EXCLUDE_FROM_ALL ../system/posix.cpp)
+target_compile_definitions(ringnode_portable PRIVATE SR_PORTABLE)
+
 include(exports.cmake)
-# A shared SQLite would take the place of one that a worker has compiled in.
-find_library(SR_STATIC_SQLITE libsqlite3.a)
-if(SR_STATIC_SQLITE)
-  target_link_options(ringnode PRIVATE
-    LINKER:--whole-archive,${SR_STATIC_SQLITE},--no-whole-archive,--as-needed)
-endif()
+list(JOIN SR_EXPORTED_MODULES "," whole_archives)
+find_library(SR_STATIC_SQLITE libsqlite3.a PATHS ${SR_SQLITE_FOLDER} NO_DEFAULT_PATH)
+foreach(program ringnode ringnode_portable)
+  target_link_libraries(${program} PRIVATE sr_main)
+  target_link_options(${program} PRIVATE ${export_option})
+  set_target_properties(${program} PROPERTIES
+    LINK_LIBRARY_OVERRIDE "WHOLE_ARCHIVE,${whole_archives}" LINK_DEPENDS ${exports})
+  if(APPLE)
+    continue()
+  endif()
+
+  # musl takes the stack size of threads from here, and would otherwise give them 128 KiB.
+  target_link_options(${program} PRIVATE LINKER:-z,stack-size=8388608)
+  # A shared SQLite would take the place of one that a worker has compiled in.
+  if(SR_STATIC_SQLITE)
+    target_link_options(${program} PRIVATE
+      LINKER:--whole-archive,${SR_STATIC_SQLITE},--no-whole-archive,--as-needed)
+  endif()
+endforeach()
 install(TARGETS ringnode RUNTIME COMPONENT ringnode)
 
 # For every Linux: with nothing to load, and so without shared objects of workers.

@@ -33,7 +33,7 @@ RunningChild::RunningChild() {
   stack_t stack{};
   if (::sigaltstack(nullptr, &stack) == 0 && (stack.ss_flags & SS_DISABLE) != 0) {
     signal_stack_ = std::make_unique_for_overwrite<char[]>(kSignalStackBytes);
-    stack = {.ss_sp = signal_stack_.get(), .ss_flags = 0, .ss_size = kSignalStackBytes};
+    stack = {.ss_sp = signal_stack_.get(), .ss_size = kSignalStackBytes};
     ::sigaltstack(&stack, nullptr);
   }
   here_ = this;
@@ -42,7 +42,9 @@ RunningChild::RunningChild() {
 }
 
 RunningChild::~RunningChild() {
-  const stack_t none{.ss_sp = nullptr, .ss_flags = SS_DISABLE, .ss_size = 0};
+  stack_t none{};
+  none.ss_flags = SS_DISABLE;
+  none.ss_size = kSignalStackBytes;  // macOS checks the size even here.
   if (signal_stack_) ::sigaltstack(&none, nullptr);
   here_ = nullptr;
   const std::lock_guard lock(running_children().mutex);

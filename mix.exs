@@ -79,7 +79,8 @@ defmodule Supervisorring.MixProject do
     ]
   end
 
-  # The files are the sources, the manual, and the static binary that scripts/package adds.
+  # The files are the sources, the manual, and the static binary that scripts/package adds. Hex would
+  # store its hard link priv/ringnode as a second copy, so the first build makes that file.
   defp package do
     [
       licenses: Enum.map(@application[:licenses], &to_string/1),
@@ -87,7 +88,8 @@ defmodule Supervisorring.MixProject do
       build_tools: ~w(mix rebar3 make cmake),
       files:
         ~w(CMakeLists.txt CMakePresets.json Makefile cnode erl mix.exs rebar.config) ++
-          ~w(scripts .ci/setup prebuilt priv) ++
+          ~w(scripts .ci/setup prebuilt) ++
+          ~w(priv/README.md priv/monitoring priv/LICENSE.txt priv/NOTICES.txt) ++
           ~w(guides docs examples CHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md)
     ]
   end

@@ -13,12 +13,17 @@ defmodule Mix.Tasks.Compile.Seats do
       Mix.shell().info("Compiling #{@source}")
       File.mkdir_p!(Path.dirname(library))
       args = ~w(-std=c++20 -O1 -fPIC -shared) ++ ["-I", include, @source, "-o", library]
+      args = flags(:os.type()) ++ args
       {_output, status} = System.cmd("g++", args)
       if status != 0, do: Mix.raise("#{@source} does not compile")
     end
 
     :ok
   end
+
+  # The library's symbols are in ringnode, and Boost comes from Homebrew.
+  defp flags({:unix, :darwin}), do: ~w(-undefined dynamic_lookup -I/opt/homebrew/include)
+  defp flags(_linux), do: []
 end
 
 defmodule TicketShop.MixProject do

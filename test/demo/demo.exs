@@ -48,7 +48,7 @@ defmodule Demo.Programs do
         if(join, do: ["--join", "#{node_of(join)}"], else: page())
 
     command = Enum.map_join(["#{root}/priv/ringnode" | arguments], " ", &quote_word/1)
-    {pid, 0} = System.cmd("sh", ["-c", "setsid #{command} >>#{run}/#{name}.log 2>&1 </dev/null & echo $!"])
+    {pid, 0} = System.cmd("sh", ["-c", "#{command} >>#{run}/#{name}.log 2>&1 </dev/null & echo $!"])
     File.write!("#{run}/pids/#{name}", String.trim(pid))
   end
 
@@ -57,7 +57,7 @@ defmodule Demo.Programs do
 
   def kill(name, signal) do
     pid = File.read!("#{System.fetch_env!("DEMO_RUN")}/pids/#{name}")
-    {_, 0} = System.cmd("kill", ["-#{signal}", pid])
+    {_, 0} = System.shell("kill -#{signal} #{pid}")
     pid
   end
 
@@ -70,7 +70,7 @@ defmodule Demo.Programs do
   defp alive?(os_pid) do
     case File.read("/proc/#{os_pid}/stat") do
       {:ok, stat} -> not String.contains?(stat, ") Z ")
-      _ -> false
+      _ -> match?({_, 0}, System.shell("kill -0 #{os_pid} 2>/dev/null"))
     end
   end
 

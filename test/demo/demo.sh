@@ -70,6 +70,10 @@ export DEMO_ROOT="$root" DEMO_RUN="$run" DEMO_KEEP="${KEEP:-}"
 if [ -t 1 ] && [ -z "${NO_COLOR:-}" ]; then export DEMO_COLOR=1; fi
 ebin="$root/_build/default/lib/supervisorring/ebin"
 
+# rollout.exs compiles a worker, which needs Boost.
+[ "$(uname -s)" != Darwin ] ||
+  export CXXFLAGS="${CXXFLAGS:-} -undefined dynamic_lookup -I$(brew --prefix)/include"
+
 elixir -pa "$ebin" "$root/test/demo/rollout.exs"
 
 if [ -z "${KEEP:-}" ]; then
@@ -77,14 +81,16 @@ if [ -z "${KEEP:-}" ]; then
 else
   # The client outlives this script, so that there is something to attach to.
   : >"$run/out"
-  setsid elixir -pa "$ebin" "$root/test/demo/demo.exs" >"$run/out" 2>&1 </dev/null &
+  detached=$(command -v setsid || echo nohup)
+  "$detached" elixir -pa "$ebin" "$root/test/demo/demo.exs" >"$run/out" 2>&1 </dev/null &
   demo=$!
   echo $demo >"$run/pids/elixir"
-  tail -n +1 -f --pid=$demo "$run/out" &
-  tail=$!
+  tail -n +1 -f "$run/out" &
+  echo $! >"$run/pids/tail"
   while [ ! -f "$run/kept" ] && kill -0 $demo 2>/dev/null; do sleep 0.2; done
   sleep 0.3
-  kill $tail 2>/dev/null || true
+  kill "$(cat "$run/pids/tail")" 2>/dev/null || true
+  rm "$run/pids/tail"
   [ -f "$run/kept" ] || exit 1
   trap - EXIT
 fi

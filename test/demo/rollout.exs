@@ -31,7 +31,7 @@ defmodule Rollout do
     counts = Task.await_many(callers, 30_000)
     ^counts = for id <- @ids, do: Supervisorring.call(Counters, id, :get)
     IO.puts("    Each of the #{Enum.sum(counts)} calls has counted once, with no migration code.")
-    {_, 0} = System.cmd("kill", ["-KILL", os_pid])
+    {_, 0} = System.shell("kill -KILL #{os_pid}")
     File.rm!("#{dir()}/pids/rewritten")
   end
 
@@ -46,8 +46,9 @@ defmodule Rollout do
 
   defp start_cpp_node do
     script = """
-    g++ -std=c++20 -fPIC -shared -I "$1/cnode/include" "$1/test/demo/counter.cpp" -o "$2/counter.so"
-    setsid "$1/priv/ringnode" run --name #{@cpp} --join #{@elixir} --listen 127.0.0.1 \\
+    ${CXX:-c++} $CXXFLAGS -std=c++20 -fPIC -shared -I "$1/cnode/include" \\
+      "$1/test/demo/counter.cpp" -o "$2/counter.so"
+    "$1/priv/ringnode" run --name #{@cpp} --join #{@elixir} --listen 127.0.0.1 \\
       --cookie-file "$2/cookie" --data-dir "$2/rewritten" --partitions quorum \\
       --supervisor Counters --workers "$2/counter.so" >"$2/rewritten.log" 2>&1 </dev/null &
     echo $! | tee "$2/pids/rewritten"

@@ -95,6 +95,26 @@ END
   is_untouched _checkouts/supervisorring src/counter.erl
 }
 
+the_files_for_hex_fit_and_suffice() {
+  succeeds PATH="$PATH" elixir "$root/test/packages/hex_size.exs" "$archive"
+  mkdir hex && cd hex
+  tar -xzf "$archive" --strip-components=1 --exclude=priv/ringnode
+  succeeds sh scripts/program
+  succeeds priv/ringnode --version
+}
+
+# The byte at offset 18 of an ELF file names its CPU, and K is a VAX.
+a_binary_for_another_cpu_is_named() {
+  cp hex/priv/ringnode vax
+  printf K | dd of=vax bs=1 seek=18 conv=notrunc status=none
+  cd hex
+  succeeds SUPERVISORRING_RINGNODE="$dir/vax" sh scripts/program
+  printed "vax was built for another CPU"
+  rm -r prebuilt
+  succeeds sh scripts/program
+  printed "priv/ringnode was built for another CPU"
+}
+
 each_reason_to_compile_is_named() {
   cd "$dir/counter"
   # shellcheck disable=SC2016
@@ -102,8 +122,10 @@ each_reason_to_compile_is_named() {
   wants_to_compile "config/sys.config.src sets 'workers'" rebar3 compile
 
   cd _checkouts/supervisorring
-  fails sh -c 'uname() { echo Darwin; }; . scripts/program'
-  printed "members run only on Linux"
+  fails sh -c 'uname() { echo FreeBSD; }; . scripts/program'
+  printed "members run only on Linux and macOS"
+  wants_to_compile "the package has no static binary for darwin" \
+    sh -c 'uname() { echo Darwin; }; . scripts/program'
   wants_to_compile "SUPERVISORRING_COMPILE is set" SUPERVISORRING_COMPILE=1 sh scripts/program
   mv prebuilt/ringnode-* prebuilt/ringnode-linux-vax
   wants_to_compile "the package has no static binary for linux-$(uname -m)" sh scripts/program
@@ -154,6 +176,7 @@ the_static_binary_loads_no_module() {
 }
 
 for step in mix_needs_no_compiler rebar_needs_no_compiler each_reason_to_compile_is_named \
+  the_files_for_hex_fit_and_suffice a_binary_for_another_cpu_is_named \
   workers_get_a_compiled_program the_static_binary_loads_no_module; do
   SECONDS=0
   cd "$dir"

@@ -14,6 +14,9 @@ stand_in() { write "bin/$1" $'#!/bin/sh\n'"$2" && chmod +x "$work/bin/$1"; }
 stand_in nproc 'echo 16'
 count_jobs() { PATH=$work/bin:$PATH scripts/jobs "$work"; }
 expect "jobs without /proc" "$(count_jobs)" 16
+stand_in sysctl 'echo 17179869184'
+expect "jobs on a Mac with 16 GiB" "$(count_jobs)" 5
+rm "$work/bin/sysctl"
 write proc/meminfo "MemAvailable:   16000000 kB"
 write proc/self/cgroup "0::/outer/inner"
 write sys/fs/cgroup/outer/inner/memory.max max
@@ -25,7 +28,7 @@ write sys/fs/cgroup/memory/memory.limit_in_bytes 1073741824
 expect "jobs in a small container" "$(count_jobs)" 1
 
 # This PATH has neither dpkg nor apt.
-for tool in grep readlink make cmake ninja erl elixir rebar3; do
+for tool in grep readlink uname make cmake ninja erl elixir rebar3; do
   stand_in "$tool" "exec '$(command -v "$tool")' \"\$@\""
 done
 stand_in ip true
@@ -34,6 +37,10 @@ setup() { PATH=$work/bin CXX=c++ scripts/setup 2>&1; }
 expect "setup with all tools" "$(setup)" ""
 rm "$work/bin/ninja" "$work/bin/rebar3"
 expect "setup without two tools" "$(setup | cut -d: -f2)" " ninja-build rebar3"
+stand_in uname 'echo Darwin'
+stand_in brew 'echo "$@"'
+expect "setup on macOS" "$(setup)" "install ninja rebar3"
+rm "$work/bin/uname"
 
 # The only erl_interface of this Erlang is in a place of its own, and GoogleTest is missing.
 own="$work/my erlang/erl_interface-9.9"

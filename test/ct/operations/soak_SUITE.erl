@@ -33,7 +33,7 @@ init_per_suite(Config) ->
 sanitize("", _Reports) ->
     [];
 sanitize(Preset, Reports) ->
-    os:putenv("RINGNODE", filename:join([ring_cluster:root(), "_build", Preset, "cnode", "cli",
+    os:putenv("RINGNODE", filename:join([ring_cluster:root(), "_build", Preset, "cnode/program/cli",
                                          "ringnode"])),
     [os:putenv(Options, "quarantine_size_mb=16:log_path=" ++ Reports)
      || Options <- ["ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS"]],

@@ -49,10 +49,17 @@ install: setup priv ## install the program, headers and library in PREFIX
 	@cmake --install $(BUILD) --prefix $(PREFIX) >/dev/null && echo "installed in $(PREFIX)"
 
 # The program for every Linux. The linker warns of loading libraries, which it does not do.
+build_static = cmake --build $1 -j $(JOBS) --target ringnode_static >$1/static.log || \
+  { cat $1/static.log; exit 1; }
 static: priv ## build the static binary
 	@scripts/static-libpq $(BUILD)/libpq
-	@cmake --build $(BUILD) --target ringnode_static >$(BUILD)/static.log || \
-	  { cat $(BUILD)/static.log; exit 1; }
+	@$(call build_static,$(BUILD))
+
+static-arm64: setup ## cross-compile the static binary for ARM64
+	@scripts/setup g++-aarch64-linux-gnu
+	@scripts/arm64-libraries _build/arm64
+	@cmake --preset arm64 --no-warn-unused-cli >/dev/null
+	@$(call build_static,_build/arm64)
 
 # For this release of Debian, in _build/packages: the program as a service, the library, the pages.
 package: setup priv docs ## build the Debian packages
@@ -66,10 +73,17 @@ package: setup priv docs ## build the Debian packages
 app-package: setup static ## build the package for Mix and rebar3
 	@scripts/package $(BUILD) _build/dist
 
+app-package-arm64: static-arm64 ## build that package for ARM64
+	@scripts/package _build/arm64 _build/dist
+
 # A release, in _build/dist: the packages, the program for every Linux, the changes, checksums.
 release: release-binaries ## build all files of a release
 	@scripts/libc-source _build/dist/glibc-source.tar
-	@cd _build/dist && sha256sum glibc-source.tar | tee -a SHA256SUMS
+ifneq ($(shell uname -m),aarch64)
+	@$(MAKE) --no-print-directory app-package-arm64
+	@cp _build/arm64/cnode/program/cli/ringnode-*-linux-* _build/dist
+endif
+	@cd _build/dist && rm SHA256SUMS && sha256sum * >SHA256SUMS && cat SHA256SUMS
 
 release-binaries: package static
 	@rm -rf _build/dist && mkdir _build/dist

@@ -6,7 +6,7 @@ execute_process(
     -eval "catch io:put_chars(code:lib_dir(erl_interface)), halt()."
   WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} OUTPUT_VARIABLE _ei_of_erl ERROR_QUIET)
 file(GLOB _ei_dirs
-  /usr/lib/erlang/lib/erl_interface-*
+  ${CMAKE_SYSROOT}/usr/lib/erlang/lib/erl_interface-*
   /usr/local/lib/erlang/lib/erl_interface-*
   /opt/erlang/lib/erl_interface-*)
 find_path(EI_INCLUDE_DIR ei.h

@@ -13,10 +13,10 @@ test test-all test-releases check lint-new: \
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
   newer-otp test-tutorials test-oracle app-package test-app-package test-example \
-  release-binaries \
+  release-binaries static-arm64 app-package-arm64 test-platforms test-arm64 test-macos \
   test test-all tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim \
-  clean uptime help configure-tests
+  clean uptime help configure-tests main-tests
 
 all: setup erl ## install what is missing, and build the application
 
@@ -110,7 +110,7 @@ build: setup erl configure-tests ## build the application and the C++ tests
 CHECK_SUITES = checkpoint child one_member shim
 check: build lint-tools ## run the quick checks and a few tests
 	@.ci/lint quick
-	@ctest --test-dir $(BUILD) -j $(SLOTS) --output-on-failure -R '^(unit|story|ringsim_replays)$$'
+	@ctest --test-dir $(BUILD) -j $(SLOTS) --output-on-failure -R '^(unit.*|story|ringsim_replays)$$'
 	@test/ct/run.sh $(CHECK_SUITES:%=%_SUITE)
 	@echo "The quick checks passed. 'make test-all' runs all tests, and 'make lint' all checks."
 
@@ -119,12 +119,15 @@ check: build lint-tools ## run the quick checks and a few tests
 CTEST = MAKEFLAGS= test/with-skip-report ctest --test-dir $(BUILD) -C System \
   -j $(SLOTS) --output-on-failure --no-tests=error
 
-# The unit tests, the simulator, the main suites, ExUnit and some chaos seeds.
-test: build ## run the main tests, with fixed seeds
+main-tests: setup erl configure-tests
+	@cmake --build $(BUILD) -j $(JOBS) --target main_tests
+
+# The unit tests, a suite or more for each part, ExUnit, and some seeds of the simulator and chaos.
+test: main-tests ## run the main tests, with fixed seeds
 	@$(CTEST) --label-exclude 'long|extra'
 
 # Those, and then the other suites, more seeds, the upgrades, the packages and dependent projects.
-test-all: test ## also run the long tests, and fresh seeds
+test-all: test build ## also run the long tests, and fresh seeds
 	@scripts/setup $(DOCS_TOOLS)
 	@$(CTEST) --label-regex long
 
@@ -161,7 +164,7 @@ test-erl: build ## run all Common Test suites
 	@$(CTEST) -R _SUITE
 
 test-elixir: erl configure-tests ## run the ExUnit tests
-	@$(CTEST) -R '^(elixir|elixir_servers|legacy_stand_in)$$'
+	@$(CTEST) -R '^(elixir|elixir_servers|manual|legacy_stand_in)$$'
 
 # Compares servers on demand with a real gen_server: make test-oracle SEED=5000 SEEDS=10000.
 test-oracle: erl ## compare servers with a real gen_server

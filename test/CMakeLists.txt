@@ -97,17 +97,22 @@ target_link_libraries(story_tests PRIVATE sr_sim GTest::gtest GTest::gtest_main)
 target_compile_definitions(story_tests PRIVATE SR_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
 add_test(NAME story COMMAND story_tests)
 
-# All unit tests are one program.
+# The unit tests are one program, except for those of otp/ and worker/, which compile longest.
 file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/*.cpp)
+file(GLOB_RECURSE node_sources CONFIGURE_DEPENDS unit/otp/*.cpp unit/worker/*.cpp)
+list(REMOVE_ITEM unit_sources ${node_sources})
 add_executable(unit_tests ${unit_sources})
-target_link_libraries(unit_tests PRIVATE
-  sr_sim ErlInterface::ei prometheus-cpp::core
-  GTest::gtest GTest::gtest_main)
-target_include_directories(unit_tests PRIVATE unit)
-target_compile_definitions(unit_tests PRIVATE SR_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
-sr_unity(unit_tests)
+add_executable(node_tests ${node_sources})
+foreach(program unit_tests node_tests)
+  target_link_libraries(${program} PRIVATE
+    sr_sim ErlInterface::ei prometheus-cpp::core
+    GTest::gtest GTest::gtest_main)
+  target_include_directories(${program} PRIVATE unit)
+  target_compile_definitions(${program} PRIVATE SR_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
+  sr_unity(${program})
+endforeach()
 # The tests of modules that need the same headers are one translation unit.
-foreach(group otp_worker cluster_spec.map manager_handoff_embedded_postgres
+foreach(group cluster_spec.map manager_handoff_embedded_postgres
     supervision_api_owners_stats_legacy_checkpoints_specs)
   string(REPLACE "_" "|" folders ${group})
   set(sources ${unit_sources})
@@ -119,6 +124,7 @@ if(NOT SUPERVISORRING_UNITY)
   target_precompile_headers(unit_tests PRIVATE <gtest/gtest.h> <functional> <map> <memory>)
 endif()
 add_test(NAME unit COMMAND unit_tests)
+add_test(NAME unit_node COMMAND node_tests)
 
 # ct/cpp/twin_SUITE.erl runs it against a cluster.
 add_executable(client_tests client/client_test.cpp)
@@ -128,4 +134,14 @@ target_compile_options(client_tests PRIVATE -O0)
 add_subdirectory(compiler)
 add_subdirectory(fuzz)
 add_subdirectory(io)
+
+# `make test` builds only these, so a test of any other program needs the label `long`.
+add_custom_target(main_tests DEPENDS unit_tests ringsim tenant_db_test)
+set_tests_properties(ringsim ringsim_killed ringsim_servers ringsim_deploys ringsim_bank_slice
+  ringsim_bank_without_receipts ringsim_lasting ringsim_mutants replica_mutants story unit_node
+  PROPERTIES LABELS long)
+
+# A full build checks that the code for macOS compiles.
+set_target_properties(ringnode_portable PROPERTIES EXCLUDE_FROM_ALL OFF)
+
 include(system_tests.cmake)

@@ -1,4 +1,4 @@
-# One program per <noun>_fuzz.cpp, always built; ctest runs each for five seconds, always from the
+# One program per <noun>_fuzz.cpp; `make test-all` runs each for five seconds, always from the
 # same seed; `make fuzz` for a minute, from a new one. With the preset `fuzz` they are libFuzzer's.
 option(SUPERVISORRING_LIBFUZZER "link the fuzz harnesses with clang's libFuzzer" OFF)
 add_custom_target(fuzz_programs)
@@ -15,7 +15,7 @@ foreach(source ${fuzz_sources})
     target_link_options(${program} PRIVATE -fsanitize=fuzzer)
   else()
     add_test(NAME fuzz_${noun} COMMAND ${program} --seconds 5 --seed 1)
-    set_tests_properties(fuzz_${noun} PROPERTIES LABELS fuzz PROCESSORS 3)
+    set_tests_properties(fuzz_${noun} PROPERTIES LABELS "fuzz;long" PROCESSORS 3)
   endif()
 endforeach()
 target_link_libraries(backup_fuzz PRIVATE sr_cli)

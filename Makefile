@@ -122,7 +122,7 @@ CTEST = MAKEFLAGS= test/with-skip-report ctest --test-dir $(BUILD) -C System \
 main-tests: setup erl configure-tests
 	@cmake --build $(BUILD) -j $(JOBS) --target main_tests
 
-# The unit tests, a suite or more for each part, ExUnit, and some seeds of the simulator and chaos.
+# Most unit tests, a suite or more for each part, ExUnit, and some seeds of the simulator and chaos.
 test: main-tests ## run the main tests, with fixed seeds
 	@$(CTEST) --label-exclude 'long|extra'
 
@@ -135,7 +135,7 @@ test-all: test build ## also run the long tests, and fresh seeds
 test-tools: ## install the optional tools of the tests
 	@.ci/test-tools
 
-# With these, `make test-all` also runs the main suites on OTP 29, and upgrades to it.
+# With these, `make test-all` also runs suites, ExUnit and the shop on OTP 29, and upgrades to it.
 newer-otp: ## install OTP 27 and 29 for the tests
 	@.ci/newer-otp
 
@@ -196,6 +196,21 @@ test-app-package: static ## use the package in new Mix and rebar3 projects
 # The ticket shop's own tests, and its release on three nodes through a kill and a deploy.
 test-example: erl ## test the ticket shop
 	@elixir test/example/ticket_shop.exs
+
+# What CI has no time for. It needs Debian, micromamba, and root.
+test-platforms: test-arm64 test-macos ## run the next two targets
+
+test-arm64: erl static-arm64 ## run the unit tests and a mixed ring under qemu
+	@scripts/setup qemu-user
+	@cmake --build _build/arm64 -j $(JOBS) --target unit_tests node_tests
+	@ctest --test-dir _build/arm64 -j $(SLOTS) --output-on-failure --no-tests=error -R '^unit'
+	@test/ct/run.sh arm64_SUITE
+	@elixir test/packages/hex_size.exs $$(scripts/package _build/arm64 _build/arm64)
+
+test-macos: setup erl configure-tests ## link for macOS, and run its code on Linux
+	@JOBS=$(JOBS) test/platforms/link-for-macos.sh
+	@cmake --build $(BUILD) --target ringnode_portable
+	@test/platforms/like-macos.sh $(BUILD) env $(CTEST) --label-regex portable
 
 # All tests on other releases of Debian, and rings of members on several: as root, an hour or more.
 interop: setup erl ## run all tests on other releases of Debian

@@ -1,6 +1,6 @@
 # The tests with real BEAM nodes. They use the application that `make erl` has built, so CTest runs
 # them only with `-C System`. Those with the label `long` are left to `make test-all`. Those with
-# the label `extra` are further seeds, which `make test-chaos` and `make test-deploys` run.
+# the label `extra` are left to `make test-chaos`, `make test-deploys` and `make test-platforms`.
 #
 # The Makefile gives CTest seven slots for every two CPUs. A test that computes takes three, one
 # that mostly waits for its nodes two, and a build at a low priority one.
@@ -39,10 +39,13 @@ endforeach()
 
 # ---- Common Test -------------------------------------------------------------------------------
 
-set(main_suites actor added calls_in_moves checkpoint child connected crash_loop dist
-  distributed_supervisor documentation everyday exec handoff handoff_cpp layers membership messages
-  mixed one_member otp port server server_habits server_oracle settings shim store sup two_languages
-  voters)
+# Each folder of ct/ has at least one of these.
+set(main_suites checkpoint child commands connected dist distributed_supervisor everyday exec
+  gen_serverring handoff_cpp messages mixed server server_habits shim two_languages)
+# `make test-macos` runs the tests with the label `portable`.
+set(portable_suites ${main_suites} data_dir port quarantine)
+# It uses /dev/fd, which Linux has only through /proc.
+list(REMOVE_ITEM portable_suites commands)
 set(suites_on_otp_29 bystanders calls_in_moves checkpoint guest membership one_member server
   server_habits)
 
@@ -54,10 +57,14 @@ foreach(suite ${suites})
   set(length LONG)
   if(suite IN_LIST main_suites)
     set(length "")
+  elseif(suite STREQUAL "arm64")
+    set(length EXTRA)
   endif()
   sr_system_test(${suite}_SUITE ${length} WAITS NEEDS suites
     COMMAND test/ct/suite.sh ${suite}_SUITE)
 endforeach()
+# The longest of the main suites would otherwise run alone at the end.
+set_tests_properties(mixed_SUITE messages_SUITE PROPERTIES COST 500)
 foreach(suite ${suites_on_otp_29})
   sr_system_test(${suite}_SUITE-29 LONG WAITS NEEDS suites
     COMMAND test/ct/suite.sh ${suite}_SUITE-29)
@@ -68,7 +75,12 @@ endforeach()
 # The tests with this lock share the machine's epmd, or build in the project's directories.
 sr_system_test(elixir_servers LOCK checkout COMMAND elixir test/servers/server_test.exs)
 sr_system_test(legacy_stand_in LOCK checkout COMMAND sh -c "cd test/legacy && mix test")
-sr_system_test(elixir LOCK checkout COMMAND sh -c "cd test/elixir && mix test")
+sr_system_test(elixir LOCK checkout COMMAND sh -c "cd test/elixir && mix test --exclude page")
+sr_system_test(manual LONG LOCK checkout COMMAND sh -c "cd test/elixir && mix test --only page")
+sr_system_test(elixir-29 LONG LOCK checkout COMMAND test/platforms/newest-elixir.sh exunit)
+
+list(TRANSFORM portable_suites APPEND _SUITE)
+set_property(TEST ${portable_suites} elixir elixir_servers APPEND PROPERTY LABELS portable)
 
 # ---- chaos, deploys and upgrades (chaos/README.md) ---------------------------------------------
 
@@ -79,8 +91,8 @@ function(sr_chaos_test name command)
     COMMAND JOBS=1 ${arg_WITH} test/chaos/run.sh ${command})
 endfunction()
 
-sr_chaos_test(chaos_checker unit)
-sr_chaos_test(chaos_first_seeds chaos WITH SEED=428 SEEDS=2)
+sr_chaos_test(chaos_checker unit LONG)
+sr_chaos_test(chaos_first_seeds chaos LONG WITH SEED=428 SEEDS=2)
 sr_chaos_test(chaos_c_nodes chaos WITH SEED=1 SEEDS=2 POLICY=quorum EVENTS=kill_c_nodes)
 sr_chaos_test(chaos_next_seeds chaos LONG WITH SEED=430 SEEDS=3)
 sr_chaos_test(chaos_most_faults chaos EXTRA WITH SEED=433 SEEDS=9)
@@ -119,6 +131,7 @@ sr_system_test(packages LONG LOCK checkout COMMAND ${make} test-packages)
 sr_system_test(dependency LONG LOCK checkout COMMAND ${make} test-dependency)
 sr_system_test(app_package LONG LOCK checkout COMMAND ${make} test-app-package)
 sr_system_test(example LONG COMMAND ${make} test-example)
+sr_system_test(example-29 LONG COMMAND test/platforms/newest-elixir.sh shop)
 
 # ---- slots -------------------------------------------------------------------------------------
 

@@ -172,6 +172,7 @@ defmodule DocumentsTest do
   # ---- C++ --------------------------------------------------------------------------------------
 
   for page <- @pages, Enum.any?(Notebook.blocks(page), &(&1.language in @cpp)) do
+    @tag :cpp
     @tag page: page
     test("#{page} compiles", %{dir: dir}, do: unquote(page) |> blocks(@cpp) |> compile(dir))
   end

@@ -1,0 +1,27 @@
+#!/bin/sh
+# Runs tests on the Elixir and OTP that `make newer-otp` installs.
+#
+#   newest-elixir.sh exunit | shop
+set -eu
+cd "$(dirname "$0")/../.."
+tools=$PWD/_build/otp
+if [ ! -d "$tools/elixir" ]; then
+  printf '%s\tThe newer Elixir is missing; "make newer-otp" installs it.\n' "$1 on OTP 29" \
+    >>"${SKIP_REPORT:-/dev/stdout}"
+  [ -z "${REQUIRE_TEST_TOOLS:-}" ]
+  exit 77
+fi
+
+export PATH="$tools/elixir/bin:$tools/29/lib/erlang/bin:$PATH"
+elixir --version | grep 'Erlang/OTP 29'
+
+case $1 in
+  exunit)
+    elixir test/servers/server_test.exs
+    # The manual's C++ does not depend on these tools.
+    cd test/elixir && MIX_BUILD_PATH=$tools/exunit mix test --exclude cpp
+    ;;
+  # conda-forge's OTP finds OpenSSL by a relative path, which its copy in a release loses.
+  shop) LD_LIBRARY_PATH=$tools/29/lib elixir test/example/ticket_shop.exs ;;
+  *) echo "usage: $0 exunit | shop" >&2 && exit 2 ;;
+esac

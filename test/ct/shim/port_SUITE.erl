@@ -24,6 +24,12 @@ all() ->
      what_the_program_says_last_is_logged, plain_erlang_shows_the_lines,
      one_that_gives_up_is_spaced_as_the_log_says].
 
+init_per_testcase(Case, Config) when Case =:= a_starved_program_keeps_the_lease;
+                                     Case =:= a_large_frame_may_take_longer_than_a_heartbeat ->
+    case filelib:is_dir("/proc/self") of
+        true -> dropin_kit:one_beam(Config);
+        false -> {skip, "Only /proc tells a program's CPU time and traffic."}
+    end;
 init_per_testcase(_Case, Config) ->
     dropin_kit:one_beam(Config).
 

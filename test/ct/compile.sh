@@ -2,7 +2,9 @@
 # Compiles the Common Test suites and what their nodes run.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-rebar3 ct --compile_only --readable false
+# Each release of OTP adds warnings, so they are errors only in CI.
+ERL_COMPILER_OPTIONS="[${REQUIRE_TEST_TOOLS:+warnings_as_errors}]" \
+  rebar3 ct --compile_only --readable false
 (cd test/legacy && MIX_ENV=prod mix compile)
 elixir -e 'IO.write(:code.lib_dir(:elixir))' >_build/test/elixir_lib
 # The suites of one run share the C++ workers that they compile.

@@ -79,8 +79,8 @@ defmodule Supervisorring.MixProject do
     ]
   end
 
-  # The files are the sources, the manual, and the static binary that scripts/package adds. Hex would
-  # store its hard link priv/ringnode as a second copy, so the first build makes that file.
+  # The files are the sources, the manual, and the static binary that scripts/package adds. Hex
+  # would store its hard link priv/ringnode as a second copy, so the first build makes that file.
   defp package do
     [
       licenses: Enum.map(@application[:licenses], &to_string/1),

@@ -206,10 +206,13 @@ of_former_name(Root) ->
     [Dir || [Only] <- [Names], Dir <- [filename:join(Root, Only)],
             env("RELEASE_ROOT") =/= [] orelse not has_this_host(members(Dir)), is_unlocked(Dir)].
 
-%% OTP has no flock(2), and macOS no such command.
+%% OTP has no flock(2). macOS has no such command, and a node may have no port program.
 is_unlocked(Dir) ->
-    Words = [["'", string:replace(Word, "'", "'\\''", all), "' "]
-             || Word <- [supervisorring_config:program(), "unlocked", Dir]],
+    Command = case supervisorring_settings:get(program) of
+                  false -> ["flock", "-n", filename:join(Dir, "lock"), "true"];
+                  _ -> [supervisorring_config:program(), "unlocked", Dir]
+              end,
+    Words = [["'", string:replace(Word, "'", "'\\''", all), "' "] || Word <- Command],
     os:cmd(unicode:characters_to_list([Words, ">/dev/null 2>&1 && echo free"])) =:= "free\n".
 
 %% Each version of a release may have its own link to one directory.

@@ -10,6 +10,7 @@ suite() -> [{timetrap, {seconds, 60}}].
 
 all() ->
     [another_working_directory_finds_the_data, a_renamed_release_finds_its_volume,
+     a_renamed_node_without_a_program_finds_its_files,
      a_node_inside_its_release_uses_the_root, data_below_bin_is_still_found,
      a_release_remembers_its_data_dir].
 
@@ -40,6 +41,17 @@ a_renamed_release_finds_its_volume(Config) ->
     ?assertEqual(2, add(Second)),
     ?assertEqual(1, add(start("beside", Root, Release))),
     ?assertEqual(["data/app-2", "data/beside"], filelib:wildcard("data/*", Root)).
+
+a_renamed_node_without_a_program_finds_its_files(Config) ->
+    Root = folder("client", Config),
+    ok = file:write_file(filename:join(folder("client/data/former", Config), "ring"), ""),
+    Beam = ring_cluster:start_beam("client", ["-env", "RELEASE_ROOT", Root]),
+    in(Beam, fun() ->
+        ok = file:set_cwd(Root),
+        ok = application:set_env(supervisorring, program, false),
+        supervisorring_data_dir:path()
+    end),
+    ?assertEqual(["data/client/ring"], filelib:wildcard("data/*/ring", Root)).
 
 a_release_remembers_its_data_dir(Config) ->
     [Root, Volume] = [folder(Name, Config) || Name <- ["release", "volume"]],

@@ -17,17 +17,25 @@
 is_abnormal({shutdown, _}) -> false;
 is_abnormal(Reason) -> Reason =/= normal andalso Reason =/= shutdown.
 
-%% Returns the part of a reason that the status shows. The whole may hold a large state.
+%% Returns what cnode/otp/term/failure_summary.h needs of a reason, which may hold a large state.
 -spec brief_reason(Reason :: term()) -> term().
-brief_reason({Reason, [{_, _, _, _} | _]}) -> brief_reason(Reason);
+brief_reason({Reason, [{_, _, _, _} | _] = Stack}) when length(Stack) > 0 ->
+    {brief_reason(Reason), [without_arguments(Frame) || Frame <- lists:sublist(Stack, 2)]};
 brief_reason(#{'__exception__' := true} = Exception) ->
-    abridged(maps:with(['__exception__', '__struct__', message], Exception));
+    abridged(maps:with(['__struct__', key], Exception));
+brief_reason({badkey, Key, _Map}) ->
+    brief_reason({badkey, Key});
 brief_reason(Reason) ->
     case erlang:external_size(Reason) > ?MAX_REPORTED_BYTES of
         true when is_tuple(Reason) -> {brief_reason(element(1, Reason)), '...'};
         true -> '...';
         false -> Reason
     end.
+
+without_arguments({Module, Function, Arguments, Location}) when length(Arguments) >= 0 ->
+    {Module, Function, length(Arguments), abridged(Location)};
+without_arguments(Frame) ->
+    abridged(Frame).
 
 %% For the handler, which has the Logger metadata and may run format_status/1,2.
 -spec crash(module(), child(), job(), State :: term(), Reason :: term()) -> ok.

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "api/health/phrases.h"
-#include "otp/term/reason_text.h"
+#include "otp/term/failure_summary.h"
 
 namespace supervisorring {
 namespace {
@@ -281,10 +281,9 @@ void HealthAssessment::check_children(const StatusPart& supervisor) {
     const auto count = supervisor["restarting"].number() + supervisor["quarantined"].number();
     degraded("children_failing", phrase::count(count, "child", "children") + " cannot start",
              "child " + id + " of " + name +
-                 (next.is("none")
-                      ? " is quarantined: " + reason + ". Restart or delete it"
-                      : " has failed: " + short_reason(reason) + ". The next attempt is in " +
-                            std::to_string((next.number() + 999) / 1'000) + " s"));
+                 (next.is("none") ? " is quarantined: " + reason + ". Restart or delete it"
+                                  : " has failed: " + reason + ". The next attempt is in " +
+                                        std::to_string((next.number() + 999) / 1'000) + " s"));
     suggest("restart", {name, id});
   } else if (const std::int64_t count = supervisor["retrying"].number(); count > 0) {
     degraded("children_failing",
@@ -356,7 +355,8 @@ void HealthAssessment::check_callbacks() {
                  (name.empty() ? "" : ", child " + id + " of " + name) + ": " +
                  (callback.empty() ? "its code" : callback) + " has not returned for " +
                  child["seconds"].text() + " s" +
-                 (callback.empty() ? " since it ended with " + child["reason"].text() : ""));
+                 (callback.empty() ? " since it ended with " + failure_summary(child["reason"].term)
+                                   : ""));
     if (!name.empty()) suggest("explain", {name, id});
   }
 }

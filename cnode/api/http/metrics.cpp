@@ -6,6 +6,7 @@
 #include "api/http/exposition.h"
 #include "api/http/json.h"
 #include "api/http/site.h"
+#include "otp/term/failure_summary.h"
 
 namespace supervisorring {
 namespace {
@@ -163,7 +164,8 @@ MetricFamily failure_family(std::span<const Term> supervisors) {
     if (servers == nullptr || !servers->is_map() || !servers->find("failures")) continue;
     for (const Term& failure : servers->at("failures").elements())
       family.metric.push_back(
-          metric({{"supervisor", text_of(sup.at("name"))}, {"text", text_of(failure.at("text"))}},
+          metric({{"supervisor", text_of(sup.at("name"))},
+                  {"text", std::string(without_what(failure.at("text").bytes()))}},
                  MetricType::Gauge, 1));
   }
   return family;

@@ -8,6 +8,7 @@
 #include "api/http/json.h"
 #include "api/http/page.h"
 #include "cluster/member/supervisor_definition.h"
+#include "otp/term/failure_summary.h"
 
 namespace supervisorring {
 namespace {
@@ -55,6 +56,23 @@ Question refuse(unsigned status, const std::string& why) {
   return {{}, [=](const auto&) { return HttpAnswer{status, kText, why}; }};
 }
 
+// The functions of the API return whole reasons, but the HTTP port has no authentication.
+Term with_reasons_summarized(const Term& term) {
+  if (term.is_proper_list()) {
+    std::vector<Term> items;
+    for (const Term& item : term.elements()) items.push_back(with_reasons_summarized(item));
+    return Term::list(std::move(items));
+  }
+  if (!term.is_map()) return term;
+
+  std::vector<Term::Pair> pairs(term.pairs().begin(), term.pairs().end());
+  for (auto& [key, value] : pairs) {
+    if (key.is_atom("reason") && !value.is_atom()) value = binary(failure_summary(value));
+    else if (!key.is_atom("id")) value = with_reasons_summarized(value);
+  }
+  return Term::map(std::move(pairs));
+}
+
 HttpAnswer json_or_error(const Term& answer, const Term& shown) {
   if (answer.is_tagged("error", 2)) return {404, kText, text_of(answer[1]) + "\n"};
   return {200, kJson, json_text(shown)};
@@ -67,7 +85,8 @@ Question child(const Term& sup, const Term& id, bool may_exist) {
   return {calls, [](const std::vector<Term>& answers) {
             const Term node = answers.back().is_pid() ? answers.back().node() : atom("undefined");
             return json_or_error(answers[0],
-                                 Term::map({{atom("child"), answers[0]}, {atom("node"), node}}));
+                                 Term::map({{atom("child"), with_reasons_summarized(answers[0])},
+                                            {atom("node"), node}}));
           }};
 }
 
@@ -112,7 +131,9 @@ Question read_get(std::string_view target) {
       return HttpAnswer{200, "text/plain; version=0.0.4", metrics_text(status)};
     });
   if (path == "/status")
-    return of_status([](const Term& status) { return HttpAnswer{200, kJson, json_text(status)}; });
+    return of_status([](const Term& status) {
+      return HttpAnswer{200, kJson, json_text(with_reasons_summarized(status))};
+    });
   if (path == "/")
     return {{}, [](const auto&) {
               return HttpAnswer{200, "text/html; charset=utf-8", std::string(page_text())};

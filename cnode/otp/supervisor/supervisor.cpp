@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "otp/term/failure_summary.h"
+
 namespace supervisorring {
 
 namespace {
@@ -474,8 +476,9 @@ void Supervisor::report_shutdown(const Child& child, const Term& reason) {
 
 void Supervisor::report_error(std::string_view what, const Child& child, const Term& reason) {
   std::string text(what);
+  // A server has logged its own crash, as far as its format_status/1 allows.
   text += ": child " + to_text(child.spec->id, 200) + " of " + to_text(name_, 200) + ": " +
-          redacted_text(reason, 500);
+          (child.spec->is_on_demand() ? failure_summary(reason) : redacted_text(reason, 500));
   effects_.push_back(SupReport{SupReport::Level::error, std::move(text)});
 }
 

@@ -130,11 +130,13 @@ std::string short_reason(std::string_view printed) {
   } else if (reason.starts_with("{cpp_exception,")) {
     text = quoted_after(reason, "\"", '"');
   }
-  if (text.empty()) text = reason;
-  if (text.size() <= kShortReasonBytes) return text;
-  std::size_t end = kShortReasonBytes;
-  while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U) --end;
-  return text.substr(0, end) + "...";
+  return shortened(text.empty() ? reason : text, kShortReasonBytes);
+}
+
+std::string shortened(std::string_view text, std::size_t bytes) {
+  if (text.size() <= bytes) return std::string(text);
+  while (bytes > 0 && (static_cast<unsigned char>(text[bytes]) & 0xC0U) == 0x80U) --bytes;
+  return std::string(text.substr(0, bytes)) + "...";
 }
 
 }  // namespace supervisorring

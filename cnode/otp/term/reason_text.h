@@ -24,4 +24,7 @@ std::string redacted_message(BytesView encoded, Disclosure);
 // is the reason as Erlang text, which may be cut off anywhere.
 std::string short_reason(std::string_view printed);
 
+// Cuts a longer text between two UTF-8 characters, and appends "...".
+std::string shortened(std::string_view text, std::size_t bytes);
+
 }  // namespace supervisorring

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "otp/supervisor/start_answer.h"
-#include "otp/term/reason_text.h"
+#include "otp/term/failure_summary.h"
 #include "placement/manager/declarations.h"
 
 namespace supervisorring {
@@ -143,7 +143,7 @@ void ChildStarts::finish(const Term& id, const Term& result, Instant now) {
   const Term& error = result.is_tagged("error", 2) ? result[1] : result;
   const Term& reason = error.is_tuple(2) && error[1].is_tagged("child", 9) ? error[0] : error;
   parts_.retries.later({.id = id,
-                        .why = "start failed: " + redacted_text(reason, 300),
+                        .why = "start failed: " + failure_summary(reason),
                         .tell = by_child ? Failure::Tell::now : Failure::Tell::late,
                         .cause = by_child ? Failure::Cause::child : Failure::Cause::store,
                         .start_error = reason},

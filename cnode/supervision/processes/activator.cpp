@@ -6,6 +6,7 @@
 
 #include "otp/supervisor/start_answer.h"
 #include "otp/term/answer.h"
+#include "otp/term/failure_summary.h"
 #include "supervision/processes/local_sup.h"
 #include "supervision/timers/dispatcher.h"
 
@@ -113,7 +114,7 @@ void Activator::answer_caller(ProcessContext& context, const Term& from, const T
   ServerFailures& failures = sup_.servers->failures();
   if (answer.is_tagged("ok", 2)) failures.activated(id, context.time().now);
   if (!answer.is_tagged("failed", 2)) return;
-  failures.cannot_activate(id, shown_reason(answer[1]), context.time().now);
+  failures.cannot_activate(id, failure_summary(answer[1]), context.time().now);
   warn_of_failures(context);
 }
 
@@ -122,17 +123,9 @@ void Activator::note_crashes(ProcessContext& context, const Term& id, const Term
   const Term* const reason = load.is_map() ? load.find("reason") : nullptr;
   if (reason == nullptr) return;
   const auto count = [&](const char* key) { return ServerStats::count_in(load, key); };
-  sup_.servers->failures().crashed(id, {count("crash"), count("served"), shown_reason(*reason)},
+  sup_.servers->failures().crashed(id, {count("crash"), count("served"), failure_summary(*reason)},
                                    context.time().now);
   warn_of_failures(context);
-}
-
-// A C node has only the failures of C++ servers, which have no format_status/1.
-std::string Activator::shown_reason(const Term& reason) const {
-  const bool hides_nothing =
-      sup_.flags.on_demand->hides_nothing || parts_.settings.host->kind() == MemberKind::native;
-  return short_reason(redacted(
-      to_text(reason, 1'000), hides_nothing ? Disclosure::all_but_structs : Disclosure::tags_only));
 }
 
 void Activator::warn_of_failures(ProcessContext& context) {

@@ -75,7 +75,6 @@ class Activator {
   void start_server(ProcessContext&, const Term& id, Answer then);
   void answer_caller(ProcessContext&, const Term& from, const Term& id, const Term& answer);
   void note_crashes(ProcessContext&, const Term& id, const Term& load);
-  std::string shown_reason(const Term& reason) const;
   void warn_of_failures(ProcessContext&);
   bool delegate(ProcessContext&, const Term& from, const Term& id);
   // These return how many more servers may start.

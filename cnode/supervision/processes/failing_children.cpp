@@ -2,7 +2,7 @@
 
 #include <unordered_set>
 #include "otp/term/answer.h"
-#include "otp/term/reason_text.h"
+#include "otp/term/failure_summary.h"
 
 namespace supervisorring {
 
@@ -52,7 +52,7 @@ Term failure_of(const ChildFaults& faults, const SupervisorState& sup, const Ter
                 (sup.flags.on_crash_loop == OnCrashLoop::backoff || faults.backs_off(sup, id, now));
   if (!failing) return atom("none");
   return failure_term(id, backs_off ? "backoff" : "retrying", failing->reason,
-                      redacted_text(failing->reason, 300),
+                      failure_summary(failing->reason),
                       std::max(Duration::zero(), failing->next_attempt.value_or(now) - now));
 }
 

@@ -1,5 +1,6 @@
 #include "supervision/processes/instances.h"
 
+#include "otp/term/failure_summary.h"
 #include "otp/term/reason_text.h"
 #include "supervision/processes/local_sup.h"
 
@@ -504,7 +505,7 @@ bool Instances::exited(ProcessContext& context, const Term& pid, const Term& rea
   if (!id) return false;
   const Ticket ticket = candidates_.at(*id).ticket;
   forget_candidate(*id);
-  fail(context, ticket, "the new instance ended: " + redacted_text(reason, 200));
+  fail(context, ticket, "the new instance ended: " + failure_summary(reason));
   return true;
 }
 

@@ -51,11 +51,12 @@ operators_see_it(Config) ->
         eventually(fun() -> re:run(element(2, Read()), Pattern, [{capture, none}]) end, match, 5000)
     end,
     Command = fun(Args) -> ring_cluster:command(Node, Args) end,
-    Shows(fun() -> Command(["status"]) end, "bad: CRASH LOOP: {shutdown,bad_row}; next attempt in"),
-    Shows(fun() -> Command(["explain", "looping_sup", "bad"]) end, "bad_row}; next try in \\d+ ms"),
+    Shows(fun() -> Command(["status"]) end, "bad: CRASH LOOP: shutdown: bad_row; next attempt in"),
+    Shows(fun() -> Command(["explain", "looping_sup", "bad"]) end, "bad_row; next try in \\d+ ms"),
     Shows(fun() -> http_kit:get(Port, "/metrics") end,
           "next_attempt_seconds{.*id=\"bad\",state=\"backoff\",reason=\"shutdown\"}"),
-    Shows(fun() -> http_kit:get(Port, "/state") end, "bad_row}. The next attempt is in \\d+ s"),
+    Shows(fun() -> http_kit:get(Port, "/state") end,
+          "shutdown: bad_row. The next attempt is in \\d+ s"),
     ?assertMatch(#{supervisor := ?SUP, id := bad, reason := ?REASON, next_attempt_ms := Ms}
                    when is_integer(Ms),
                  in(Member, fun() -> persistent_term:get([supervisorring, child, failed]) end)),

@@ -122,7 +122,7 @@ failing_servers_are_named(Config) ->
         ?assertExit(_, run(Broken, [])),
         ?assertEqual([activation], Kinds()),
         #{load := #{failure := Failure}} = supervisorring:explain(Sup, Broken),
-        ?assert(matches(Failure, "it cannot activate: .*asked"), Failure),
+        ?assert(matches(Failure, "it cannot activate: .*(asked|RuntimeError in)"), Failure),
         await_page(Port, "/state", lists:concat(["requests to ", Sup, " fail, since server {"])),
         ok = file:write_file(Script, term_to_binary([])),
         0 = run(Broken, []),
@@ -130,7 +130,8 @@ failing_servers_are_named(Config) ->
         [?assertExit(_, run(new_id(Sup), [raise])) || _ <- lists:seq(1, 12)],
         eventually(Kinds, [crash]),
         [await_page(Any, "/state", lists:concat([Sup, " keep crashing"])) || Any <- ports(Config)],
-        await_page(Port, "/metrics", lists:concat(["failure_info.*", Sup, ".*crashed: .*asked"])),
+        Summary = ".*crashed: (\\w+ in .*\\.e(rl|xs):\\d+|C\\+\\+ exception\")",
+        await_page(Port, "/metrics", lists:concat(["failure_info.*", Sup, Summary])),
         ?assertMatch({200, _}, http_kit:get(Port, "/health/ready"))
     end).
 

@@ -20,7 +20,7 @@
 %% Asked of members by clients and C++ nodes.
 -export([locate/2, place/2, definition/1, store/1, resolve_id/2, stored_page/2, may_repeat/2]).
 -export([cluster/1, keep_child/3, forget_child/2, identify/2, states_page/2, carry_out_removal/2]).
--export([find_id/2, ask_encoded/2]).
+-export([find_id/2, ask_encoded/2, call_outcomes/2]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
               explained/0, plan/0, option/0]).
@@ -190,9 +190,19 @@ call(Sup, Id, Request, Options) ->
             true -> supervisorring_server_call:call(Sup, Id, Request, Options);
             false -> supervisorring_call:call(Sup, Id, Request, Options)
         end
+    of
+        Reply ->
+            supervisorring_outcomes:answered(Sup, Id),
+            Reply
     catch
-        exit:Reason -> exit(supervisorring_diagnosis:annotate(Reason))
+        exit:Reason ->
+            supervisorring_outcomes:failed(Sup, Id, Reason),
+            exit(supervisorring_diagnosis:annotate(Reason))
     end.
+
+%% @private
+-spec call_outcomes(sup(), supervisorring_outcomes:report()) -> ok.
+call_outcomes(Sup, Report) -> supervisorring_member:request(call_outcomes, [Sup, Report]).
 
 %% @doc Folds over the ids of the children that have a saved state. If children are deleted
 %% meanwhile, another one may come twice.

@@ -22,8 +22,10 @@ constexpr std::chrono::seconds kAtHostTimeout{25};
 
 class ChildCall final : public RetriedCall {
  public:
-  ChildCall(std::vector<Term> arguments, Duration timeout, RpcDone done)
-      : RetriedCall(std::move(arguments), timeout, kFirstPause, std::move(done)) {}
+  ChildCall(const SupervisorState* sup, std::vector<Term> arguments, Duration timeout, RpcDone done)
+      : RetriedCall(std::move(arguments), timeout, kFirstPause, std::move(done)) {
+    if (sup != nullptr) report_to(sup->servers);
+  }
 
  private:
   struct Ended {
@@ -152,7 +154,7 @@ void begin_call(ProcessContext& context, CallParts parts, std::vector<Term> argu
     call =
         make_server_call(parts.supervisors, parts.resolver, std::move(arguments), settings, done);
   else if (settings.needs_server()) return done(RpcError{atom("error"), atom("not_on_demand")});
-  else call = std::make_unique<ChildCall>(std::move(arguments), settings.timeout, done);
+  else call = std::make_unique<ChildCall>(sup, std::move(arguments), settings.timeout, done);
   if (!context.spawn(std::move(call), {})) done(RpcError{atom("error"), atom("system_limit")});
 }
 
@@ -222,6 +224,7 @@ void define_call(Node& node, const Supervisors& supervisors, OwnerResolver& reso
                naming_outage(availability, context.time().now, done));
   };
   node.define_function("supervisorring", "call", 4, call);
+  define_call_outcomes(node, supervisors);
 }
 
 }  // namespace supervisorring

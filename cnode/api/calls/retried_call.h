@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "api/calls/call_outcomes.h"
 #include "otp/node/node.h"
 
 namespace supervisorring {
@@ -18,6 +19,7 @@ class RetriedCall : public Process {
     attempt(context);
   }
   void handle_message(ProcessContext& context, const Term&) final { attempt(context); }
+  void report_to(std::shared_ptr<ServerStats> stats) { stats_ = std::move(stats); }
 
  protected:
   static constexpr Duration kLongestPause = std::chrono::milliseconds(200);
@@ -46,6 +48,7 @@ class RetriedCall : public Process {
     finish(context, RpcError{atom("exit"), tuple(why, where)});
   }
   void finish(ProcessContext& context, std::variant<Term, RpcError> result) {
+    if (stats_) note_outcome(stats_->failures(), arguments_[1], result, context.time().now);
     done_(std::move(result));
     context.exit(atom("normal"));
   }
@@ -55,6 +58,7 @@ class RetriedCall : public Process {
 
  private:
   const RpcDone done_;
+  std::shared_ptr<ServerStats> stats_;
   Instant begun_{};
   Duration pause_;
 };

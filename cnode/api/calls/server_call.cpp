@@ -17,7 +17,9 @@ class ServerCall final : public RetriedCall {
                     kFirstPause, std::move(done)),
         supervisors_(supervisors),
         resolver_(resolver),
-        settings_(settings) {}
+        settings_(settings) {
+    report_to(supervisors.find(arguments_[0])->servers);
+  }
 
   void started(ProcessContext& context) override {
     request_.emplace(context, arguments_[2], settings_);

@@ -295,10 +295,19 @@ void HealthAssessment::check_children(const StatusPart& supervisor) {
 void HealthAssessment::check_failures(const StatusPart& supervisor) {
   const std::string name = supervisor["name"].name();
   for (const StatusPart& failure : supervisor["servers"]["failures"].items()) {
+    if (failure["lasting"].is("false")) continue;
     degraded("servers_failing",
              phrase::count(failure["count"].number(), "server", "servers") + " of " + name +
                  (failure["kind"].is("crash") ? " keep crashing" : " cannot activate"),
              "in " + name + ", " + failure["text"].text());
+    if (const auto ids = failure["ids"].texts(); !ids.empty()) suggest("explain", {name, ids[0]});
+  }
+
+  for (const StatusPart& failure : supervisor["failing_work"].items()) {
+    const std::string detail = "in " + name + ", " + failure["text"].text();
+    if (failure["kind"].is("save"))
+      degraded("saves_failing", "Saves of " + name + " keep failing", detail);
+    else degraded("calls_failing", "Calls to " + name + " keep failing", detail);
     if (const auto ids = failure["ids"].texts(); !ids.empty()) suggest("explain", {name, ids[0]});
   }
 }

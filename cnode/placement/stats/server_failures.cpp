@@ -1,26 +1,38 @@
 #include "placement/stats/server_failures.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 namespace supervisorring {
 namespace {
 
 constexpr Duration kCrashPeriod = ServerFailures::kRemembered / 2;
-// One client that repeats a bad request does not reach these, but a broken kind of request does.
-constexpr std::uint64_t kFewestCrashes = 10, kLowestCrashPercent = 5;
+// A burst of one client's bad requests does not reach these, but a broken kind of request does.
+constexpr std::uint64_t kLowestCrashPercent = 5;
 constexpr std::size_t kFewestCrashingIds = 3;
 // The long good past of a server must not hide that it crashes now.
 constexpr std::uint64_t kMostServedForEachCrash = 100;
 constexpr std::size_t kNamedFailingIds = 5;
+constexpr Duration kDeliveryAttemptTakes = std::chrono::seconds(3);
+
+// A call is repeated through all other faults of the ring, and so ends with `timeout`. Any other
+// reason is the child's own, which its member judges.
+constexpr std::array kUnservedCall{"timeout",
+                                   "overloaded",
+                                   "too_many_requests",
+                                   "expired",
+                                   "reply_lost",
+                                   "mailbox_full",
+                                   "too_many_waiting_calls",
+                                   "no_member",
+                                   "no_member_up",
+                                   "nodedown",
+                                   "system_limit"};
 
 }  // namespace
 
-void ServerFailures::note(ById& table, const Term& id, Last last) {
-  table.erase(id);
-  if (table.size() == kMaxIds) table.erase(table.begin());
-  table.try_emplace(id, std::move(last));
-}
+// ---- outcomes --------------------------------------------------------------------------------
 
 ServerFailures::Counts& ServerFailures::counts_at(Instant now) {
   if (now - current_since_ >= kCrashPeriod) {
@@ -32,19 +44,62 @@ ServerFailures::Counts& ServerFailures::counts_at(Instant now) {
 
 void ServerFailures::activated(const Term& id, Instant now) {
   ++counts_at(now).activations;
-  forget(id);
+  unstarted_.forget(id);
+  uninitialized_.forget(id);
 }
 
 void ServerFailures::cannot_activate(const Term& id, std::string reason, Instant now) {
-  note(unstarted_, id, {std::move(reason), now});
+  unstarted_.failed({id, std::move(reason)}, 1, now);
+}
+
+void ServerFailures::cannot_initialize(const Term& id, std::string reason, Instant now) {
+  uninitialized_.failed({id, std::move(reason)}, 1, now);
 }
 
 void ServerFailures::crashed(const Term& id, Crashes crashes, Instant now) {
   Counts& counts = counts_at(now);
   counts.crashes += crashes.count;
   counts.served += std::min(crashes.served, crashes.count * kMostServedForEachCrash);
-  note(crashed_, id, {std::move(crashes.reason), now});
+
+  if (crashes.served > 0) crashed_.end_streak_of(id);
+  crashed_.failed({id, std::move(crashes.reason)}, crashes.count, now);
 }
+
+void ServerFailures::saved(const Term& id, Instant now) {
+  ++counts_at(now).saves;
+  saves_.count_successes(1);
+  saves_.end_streak_of(id);
+}
+
+void ServerFailures::not_saved(const Term& id, std::string reason, std::uint64_t count,
+                               Instant now) {
+  saves_.failed({id, std::move(reason)}, count, now);
+}
+
+void ServerFailures::calls_failed(const Term& id, const Term& reason, std::uint64_t count,
+                                  Instant now) {
+  for (const char* const name : kUnservedCall)
+    if (reason.is_atom(name) || reason.is_tagged(name, 2)) calls_.failed({id, name}, count, now);
+}
+
+void ServerFailures::calls_answered(std::uint64_t count, Instant now) {
+  counts_at(now).calls += count;
+  calls_.count_successes(count);
+}
+
+// An operator may drop the message during a long pause, of which nobody tells this member.
+void ServerFailures::delivery_failed(std::string sentence, Duration pause, Instant now) {
+  delivery_error_ = std::move(sentence);
+  delivery_fails_until_ =
+      std::max(delivery_fails_until_, now + std::min(pause, kRemembered) + kDeliveryAttemptTakes);
+}
+
+void ServerFailures::forget(const Term& id) {
+  for (FailureStreaks* const each : {&unstarted_, &uninitialized_, &crashed_, &saves_, &calls_})
+    each->forget(id);
+}
+
+// ---- findings --------------------------------------------------------------------------------
 
 bool ServerFailures::crash_often(Instant now) const {
   const Duration age = now - current_since_;
@@ -52,72 +107,110 @@ bool ServerFailures::crash_often(Instant now) const {
     return (age < kRemembered ? current_.*count : 0) + (age < kCrashPeriod ? previous_.*count : 0);
   };
   const std::uint64_t crashes = sum(&Counts::crashes);
-  const std::uint64_t others =
-      std::max({sum(&Counts::served), sum(&Counts::saves), sum(&Counts::activations)});
-  return crashes >= kFewestCrashes && 100 * crashes >= kLowestCrashPercent * (crashes + others);
+  const std::uint64_t others = std::max(
+      {sum(&Counts::served), sum(&Counts::saves), sum(&Counts::activations), sum(&Counts::calls)});
+  return crashes >= kFewestBadRequests && 100 * crashes >= kLowestCrashPercent * (crashes + others);
 }
 
-// It names the latest ids that have the same reason as the very last one.
-ServerFailures::Finding ServerFailures::recent(const ById& table, const char* kind,
-                                               const char* predicate, Instant now) {
-  std::vector<std::pair<const Term*, const std::string*>> failures;
-  for (const auto& [id, last] : table)
-    if (now - last.at < kRemembered) failures.emplace_back(&id, &last.reason);
-  Finding finding{kind, failures.size()};
-  if (failures.empty()) return finding;
-  std::ranges::reverse(failures);
-  const std::string& reason = *failures[0].second;
-  for (const auto& [id, its_reason] : failures) {
-    if (finding.ids.size() == kNamedFailingIds) break;
-    if (*its_reason != reason) continue;
-    finding.text += (finding.ids.empty() ? "" : ", ") + to_text(*id, 100);
-    finding.ids.push_back(binary(to_text(*id, 100)));
-  }
-  finding.text = (finding.ids.size() == 1 ? "server " : "the servers ") + finding.text + " " +
-                 predicate + ": " + reason;
+ServerFailures::Finding ServerFailures::activations(Instant now) const {
+  Finding finding{"activation", "cannot activate", unstarted_.remembered(now)};
+  const bool has_certain_failure = !finding.failures.empty();
+  for (FailureStreaks::Failure& each : uninitialized_.remembered(now))
+    if (!unstarted_.last_reason_of(each.id, now)) finding.failures.push_back(std::move(each));
+
+  finding.is_lasting = has_certain_failure || finding.failures.size() >= kFewestBadRequests ||
+                       !uninitialized_.of_failing_ids(now).empty();
   return finding;
 }
 
-std::vector<ServerFailures::Finding> ServerFailures::findings(Instant now) const {
-  std::vector<Finding> all;
-  if (Finding found = recent(unstarted_, "activation", "cannot activate", now); found.count > 0)
-    all.push_back(std::move(found));
-  if (!crash_often(now)) return all;
-  if (Finding found = recent(crashed_, "crash", "crashed", now); found.count >= kFewestCrashingIds)
-    all.push_back(std::move(found));
+ServerFailures::Finding ServerFailures::crashes(Instant now) const {
+  Finding finding{"crash", "crashed", {}};
+  if (crash_often(now)) finding.failures = crashed_.remembered(now);
+  if (finding.failures.size() < kFewestCrashingIds) finding.failures = crashed_.of_failing_ids(now);
+  return finding;
+}
+
+std::vector<ServerFailures::Finding> ServerFailures::of_servers(Instant now) const {
+  std::vector<Finding> all{activations(now), crashes(now)};
+  std::erase_if(all, [](const Finding& each) { return each.failures.empty(); });
   return all;
 }
 
+std::vector<ServerFailures::Finding> ServerFailures::of_work(Instant now) const {
+  std::vector<Finding> all{{"save", "cannot save", saves_.lasting(now)},
+                           {"call", "did not answer", calls_.lasting(now)}};
+  std::erase_if(all, [](const Finding& each) { return each.failures.empty(); });
+  return all;
+}
+
+// These are the latest ids that have the same reason as the very last one.
+std::vector<std::string> ServerFailures::Finding::named_ids() const {
+  std::vector<std::string> ids;
+  for (const auto& [id, reason] : failures)
+    if (ids.size() < kNamedFailingIds && reason == failures.front().reason)
+      ids.push_back(to_text(id, 100));
+  return ids;
+}
+
+std::string ServerFailures::Finding::text(const std::string& noun) const {
+  const std::vector<std::string> ids = named_ids();
+  std::string listed;
+  for (const std::string& id : ids) listed += (listed.empty() ? "" : ", ") + id;
+  return (ids.size() == 1 ? noun + " " : "the " + noun + "s ") + listed + " " + predicate + ": " +
+         failures.front().reason;
+}
+
+Term ServerFailures::Finding::term(const std::string& noun) const {
+  std::vector<Term> ids;
+  for (const std::string& id : named_ids()) ids.push_back(binary(id));
+  return Term::map({{atom("kind"), atom(kind)},
+                    {atom("count"), Term::unsigned_integer(failures.size())},
+                    {atom("ids"), Term::list(std::move(ids))},
+                    {atom("text"), binary(text(noun))},
+                    {atom("lasting"), Term::boolean(is_lasting)}});
+}
+
+// ---- reports ---------------------------------------------------------------------------------
+
 std::optional<std::string> ServerFailures::take_warning(Instant now) {
   if (now < quiet_until_) return std::nullopt;
+
   std::string line;
-  for (const Finding& finding : findings(now)) line += (line.empty() ? "" : "; ") + finding.text;
+  for (const Finding& each : of_servers(now))
+    line += (line.empty() ? "" : "; ") + each.text("server");
+  for (const Finding& each : of_work(now)) line += (line.empty() ? "" : "; ") + each.text("id");
   if (line.empty()) return std::nullopt;
+
   quiet_until_ = now + kCrashPeriod;
   return line;
 }
 
 std::string ServerFailures::failure_of(const Term& id, Instant now) const {
-  for (const auto& [table, opening] :
-       {std::pair(&unstarted_, "it cannot activate: "), std::pair(&crashed_, "it has crashed: ")})
-    if (const auto found = table->find(id);
-        found != table->end() && now - found->second.at < kRemembered)
-      return opening + found->second.reason;
+  for (const auto& [streaks, opening] :
+       {std::pair(&unstarted_, "it cannot activate: "),
+        std::pair(&uninitialized_, "it cannot activate: "),
+        std::pair(&crashed_, "it has crashed: "), std::pair(&saves_, "a save has failed: "),
+        std::pair(&calls_, "a call has failed: ")})
+    if (const auto reason = streaks->last_reason_of(id, now)) return opening + *reason;
   return "";
 }
 
 std::vector<Term::Pair> ServerFailures::figures(Instant now) const {
   std::vector<Term> listed;
   std::size_t failing = 0;
-  for (const Finding& finding : findings(now)) {
-    failing += finding.count;
-    listed.push_back(Term::map({{atom("kind"), atom(finding.kind)},
-                                {atom("count"), Term::unsigned_integer(finding.count)},
-                                {atom("ids"), Term::list(finding.ids)},
-                                {atom("text"), binary(finding.text)}}));
+  for (const Finding& finding : of_servers(now)) {
+    if (finding.is_lasting) failing += finding.failures.size();
+    listed.push_back(finding.term("server"));
   }
   return {{atom("failing"), Term::unsigned_integer(failing)},
-          {atom("failures"), Term::list(std::move(listed))}};
+          {atom("failures"), Term::list(std::move(listed))},
+          {atom("delivery_error"), binary(now < delivery_fails_until_ ? delivery_error_ : "")}};
+}
+
+Term ServerFailures::failing_work(Instant now) const {
+  std::vector<Term> listed;
+  for (const Finding& finding : of_work(now)) listed.push_back(finding.term("id"));
+  return Term::list(std::move(listed));
 }
 
 }  // namespace supervisorring

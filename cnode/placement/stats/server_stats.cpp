@@ -5,6 +5,8 @@
 #include <functional>
 #include <utility>
 
+#include "otp/term/failure_summary.h"
+
 namespace supervisorring {
 namespace {
 
@@ -22,11 +24,16 @@ auto top_writers(const Map& writers, Field field, std::size_t count) {
   return top;
 }
 
+// Returns 0 for a count that the report lacks.
+std::uint64_t count_in_load(const Term& load, const char* key) {
+  const Term* const value = load.is_map() ? load.find(key) : nullptr;
+  return static_cast<std::uint64_t>(value != nullptr ? value->as_int64().value_or(0) : 0);
+}
+
 }  // namespace
 
 void ServerStats::saved(const Term& id, std::size_t bytes, Duration took, Instant now) {
   saves_.add(took);
-  failures_.saved(now);
   saved_bytes_ += bytes;
   if (now - minute_began_ >= kStatsWindow) {
     previous_ = std::exchange(current_, {});
@@ -44,13 +51,8 @@ void ServerStats::trim() {
   current_ = std::move(kept);
 }
 
-std::uint64_t ServerStats::count_in(const Term& load, const char* key) {
-  const Term* const value = load.is_map() ? load.find(key) : nullptr;
-  return static_cast<std::uint64_t>(value != nullptr ? value->as_int64().value_or(0) : 0);
-}
-
 void ServerStats::reported(const Term& id, const Term& load, Instant now) {
-  const auto count = [&](const char* key) { return count_in(load, key); };
+  const auto count = [&](const char* key) { return count_in_load(load, key); };
   retries_ += count("retry");
   refusals_ += count("refusal");
   crashes_ += count("crash");
@@ -58,6 +60,22 @@ void ServerStats::reported(const Term& id, const Term& load, Instant now) {
                   {count("open_calls"), count("queued"), count("running_ms"), count("slowest_ms"),
                    count("refusal")},
                   now);
+
+  // Only a report with crashes has a `reason`. That of a failed activation has none.
+  const Term* const reason = load.is_map() ? load.find("reason") : nullptr;
+  if (reason == nullptr) return;
+  const std::string summary = failure_summary(*reason);
+  failures_.crashed(id, {count("crash"), count("served"), summary}, now);
+  // A server refuses data beyond its limits itself, so the store sees no such save.
+  if (reason->is_tagged("not_saved", 2) || reason->is_tagged("backlog_full", 2))
+    failures_.not_saved(id, summary, count("crash"), now);
+}
+
+std::vector<std::string> ServerStats::take_warnings(const Term& supervisor, Instant now) {
+  std::vector<std::string> lines;
+  if (const auto warning = failures_.take_warning(now))
+    lines.push_back("requests to " + to_text(supervisor, 100) + " fail, since " + *warning);
+  return lines;
 }
 
 Term ServerStats::load_of(const Term& id, Instant now) const {

@@ -23,8 +23,9 @@ class ServerStats {
   // `load` is a map with the counts `retry`, `refusal` and `crash` since the last report, and with
   // the figures of ServerLoads::Report.
   void reported(const Term& id, const Term& load, Instant now);
-  // Returns 0 for a count that such a map lacks.
-  static std::uint64_t count_in(const Term& load, const char* key);
+
+  // Returns the lines that are due for the log.
+  std::vector<std::string> take_warnings(const Term& supervisor, Instant now);
 
   const Durations& saves() const { return saves_; }
   const ServerLoads& loads() const { return loads_; }

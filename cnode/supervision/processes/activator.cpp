@@ -7,6 +7,7 @@
 #include "otp/supervisor/start_answer.h"
 #include "otp/term/answer.h"
 #include "otp/term/failure_summary.h"
+#include "placement/stats/activation_failure.h"
 #include "supervision/processes/local_sup.h"
 #include "supervision/timers/dispatcher.h"
 
@@ -111,27 +112,39 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
 void Activator::answer_caller(ProcessContext& context, const Term& from, const Term& id,
                               const Term& answer) {
   context.reply(from, answer);
+  if (answer.is_tagged("ok", 2)) sup_.servers->failures().activated(id, context.time().now);
+  if (answer.is_tagged("failed", 2)) note_failed_activation(context, id, answer[1]);
+}
+
+// Whether the failure matters depends on whether it keeps a saved state out of reach.
+void Activator::note_failed_activation(ProcessContext& context, const Term& id,
+                                       const Term& reason) {
+  const ActivationFailure kind = classify_activation_failure(reason);
+  if (kind == ActivationFailure::shutdown) return;
+
   ServerFailures& failures = sup_.servers->failures();
-  if (answer.is_tagged("ok", 2)) failures.activated(id, context.time().now);
-  if (!answer.is_tagged("failed", 2)) return;
-  failures.cannot_activate(id, failure_summary(answer[1]), context.time().now);
-  warn_of_failures(context);
+  const std::string summary = failure_summary(reason);
+  if (kind == ActivationFailure::refusal)
+    return failures.cannot_activate(id, summary, context.time().now);
+  if (kind == ActivationFailure::exception)
+    failures.cannot_initialize(id, summary, context.time().now);
+
+  // Only one read is open, so a flood of unknown ids hardly adds to the store's load.
+  if (std::exchange(is_reading_failed_id_, true)) return;
+  const auto judge = [=, this](ProcessContext& own, const StoreResult& read) {
+    is_reading_failed_id_ = false;
+    const auto instance = sup_.local->find(id);
+    if (read && !read.value().is_nil() && !(instance && instance->pid.is_pid()))
+      sup_.servers->failures().cannot_activate(id, summary, own.time().now);
+  };
+  read_record(context, id, judge);
 }
 
-// Only a report with crashes has a `reason`. That of a failed activation has none.
-void Activator::note_crashes(ProcessContext& context, const Term& id, const Term& load) {
-  const Term* const reason = load.is_map() ? load.find("reason") : nullptr;
-  if (reason == nullptr) return;
-  const auto count = [&](const char* key) { return ServerStats::count_in(load, key); };
-  sup_.servers->failures().crashed(id, {count("crash"), count("served"), failure_summary(*reason)},
-                                   context.time().now);
-  warn_of_failures(context);
-}
-
-void Activator::warn_of_failures(ProcessContext& context) {
-  if (const auto warning = sup_.servers->failures().take_warning(context.time().now))
-    context.log(LogLevel::warning,
-                "requests to " + to_text(sup_.name, 100) + " fail, since " + *warning);
+void Activator::read_record(ProcessContext& context, const Term& id, const StoreAnswer& then) {
+  parts_.store.read(context, {sup_.name, id},
+                    [then, self = context.self()](ProcessContext& in, const StoreResult& read) {
+                      in.run_in(self, [=](ProcessContext& own) { then(own, read); });
+                    });
 }
 
 void Activator::start_server(ProcessContext& context, const Term& id, Answer then) {
@@ -339,7 +352,6 @@ bool Activator::handle_message(ProcessContext& context, const Term& message) {
     reactivate(context, sup_.name, parts_.resolver.owner_of(sup_, message[1]).node, message[1]);
   } else if (message.is_tagged("server_load", 3)) {
     sup_.servers->reported(message[1], message[2], context.time().now);
-    note_crashes(context, message[1], message[2]);
   } else {
     return false;
   }
@@ -383,10 +395,7 @@ void Activator::delete_server(ProcessContext& context, const Term& id,
     delete_child(own);
   };
   deleting_.insert(id);
-  parts_.store.read(context, {sup_.name, id},
-                    [decide, self = context.self()](ProcessContext& in, const StoreResult& read) {
-                      in.run_in(self, [=](ProcessContext& own) { decide(own, read); });
-                    });
+  read_record(context, id, decide);
 }
 
 }  // namespace supervisorring

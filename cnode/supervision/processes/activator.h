@@ -74,8 +74,9 @@ class Activator {
 
   void start_server(ProcessContext&, const Term& id, Answer then);
   void answer_caller(ProcessContext&, const Term& from, const Term& id, const Term& answer);
-  void note_crashes(ProcessContext&, const Term& id, const Term& load);
-  void warn_of_failures(ProcessContext&);
+  void note_failed_activation(ProcessContext&, const Term& id, const Term& reason);
+  // As Store::read(), but it answers in this process.
+  void read_record(ProcessContext&, const Term& id, const StoreAnswer& then);
   bool delegate(ProcessContext&, const Term& from, const Term& id);
   // These return how many more servers may start.
   std::uint64_t room_under_max_active() const;
@@ -101,6 +102,7 @@ class Activator {
   std::unordered_set<Term> erased_;  // servers that have deleted themselves, and have just ended
   std::unordered_map<Term, NodeSet> cannot_load_;  // the members that have been tried, by id
   Term last_delegate_;
+  bool is_reading_failed_id_ = false;
   std::unordered_multiset<Term> deleting_;  // servers whose records delete_server() is reading
 };
 

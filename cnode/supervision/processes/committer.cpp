@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "otp/term/failure_summary.h"
 #include "placement/owners/supervisors.h"
 #include "storage/interface/spliced_state.h"
 #include "supervision/processes/local_sup.h"
@@ -13,12 +14,19 @@ namespace supervisorring {
 
 namespace {
 
+enum class OfServer : bool { no, yes };
+
 Store::Answer counting_save(ProcessContext& context, const SupervisorState& sup, const Term& id,
-                            std::size_t bytes, Store::Answer then) {
-  if (!sup.flags.on_demand) return then;
-  return [stats = sup.servers, id, bytes, began = context.time().now, then = std::move(then)](
+                            OfServer of_server, std::size_t bytes, Store::Answer then) {
+  return [=, stats = sup.servers, began = context.time().now, then = std::move(then)](
              ProcessContext& in, const StoreResult& result) {
-    if (result) stats->saved(id, bytes, in.time().now - began, in.time().now);
+    const Instant now = in.time().now;
+    if (result) {
+      stats->failures().saved(id, now);
+      if (of_server == OfServer::yes) stats->saved(id, bytes, now - began, now);
+    } else if (!result.is(StoreError::needs_whole)) {
+      stats->failures().not_saved(id, failure_summary(result.reason()), 1, now);
+    }
     then(in, result);
   };
 }
@@ -60,9 +68,11 @@ void Committer::save(ProcessContext& context, Source source, const ChildKey& chi
 void Committer::submit(ProcessContext& context, Source source, const ChildKey& child, Role role,
                        const Term& part, Commit change, std::size_t state_size,
                        Store::Answer then) {
-  const SupervisorState* const sup =
-      source == Source::beam_checkpoint ? nullptr : supervisors_.find(child.supervisor);
-  if (sup) then = counting_save(context, *sup, child.id, state_size, std::move(then));
+  const SupervisorState* const sup = supervisors_.find(child.supervisor);
+  if (sup) {
+    const OfServer of_server{sup->flags.on_demand && source != Source::beam_checkpoint};
+    then = counting_save(context, *sup, child.id, of_server, state_size, std::move(then));
+  }
   then = dispatcher_.watching(context, child, role, change, std::move(then));
   // A C++ candidate that has its state serves the callers that have found it by its registered
   // name. Their replies must wait for a real write.

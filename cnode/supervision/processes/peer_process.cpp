@@ -127,6 +127,9 @@ void PeerProcess::tick(ProcessContext& context) {
   });
   for (PeerTopic* topic : parts_.topics) topic->tick(context);
   parts_.native.look_at_callbacks(context);
+  for (const auto& [name, sup] : parts_.supervisors)
+    for (const std::string& line : sup->servers->take_warnings(sup->name, context.time().now))
+      context.log(LogLevel::warning, line);
   parts_.resolver.forget_strangers(context);
   parts_.resolver.ask_legacy(context);
   if (nudge_at_ && *nudge_at_ <= context.time().now) nudge_legacy(context);

@@ -45,9 +45,54 @@ TEST_F(ServerFailuresTest, RareCrashesAmongReadsDoNotCount) {
 }
 
 TEST_F(ServerFailuresTest, RareCrashesBesideTheSavesOfOthersDoNotCount) {
-  for (int i = 0; i < 1'000; ++i) failures.saved(now);
+  for (int i = 0; i < 1'000; ++i) failures.saved(atom("other"), now);
   crash(20, 1, 0);
   EXPECT_EQ(failing(), 0);
+}
+
+TEST_F(ServerFailuresTest, OneServerThatOnlyCrashesCountsAfterTenSeconds) {
+  for (int second = 0; second <= 10; ++second, now += std::chrono::seconds(1)) {
+    EXPECT_EQ(failing(), 0);
+    crash(1, 1, 0);
+  }
+  EXPECT_EQ(failing(), 1);
+  crash(1, 1, 1);
+  EXPECT_EQ(failing(), 0);
+}
+
+TEST_F(ServerFailuresTest, AFewMalformedIdsDoNotCount) {
+  for (int id = 1; id <= 10; ++id) {
+    EXPECT_EQ(failing(), 0);
+    failures.cannot_initialize(integer(id), "function_clause", now);
+  }
+  EXPECT_EQ(failing(), 10);
+}
+
+TEST_F(ServerFailuresTest, TimeoutsCountWhileTheyLastAndAreNotRare) {
+  int id = 0;
+  const auto is_failing_after = [&](int seconds, std::uint64_t timeouts, std::uint64_t answers) {
+    for (; seconds > 0; --seconds, now += std::chrono::seconds(1)) {
+      if (timeouts > 0) failures.calls_failed(integer(++id), atom("timeout"), timeouts, now);
+      failures.calls_answered(answers, now);
+    }
+    return failures.failing_work(now).size() > 0;
+  };
+  EXPECT_FALSE(is_failing_after(3'600, 1, 100));
+  EXPECT_FALSE(is_failing_after(9, 500, 0));
+  EXPECT_TRUE(is_failing_after(600, 30, 70));
+  EXPECT_FALSE(is_failing_after(60, 1, 100));
+  EXPECT_TRUE(is_failing_after(11, 1, 0));
+  EXPECT_FALSE(is_failing_after(12, 0, 0));
+}
+
+TEST_F(ServerFailuresTest, OneIdThatCannotSaveCountsAmongManyThatCan) {
+  for (int attempt = 0; attempt < 3; ++attempt, now += std::chrono::seconds(5)) {
+    failures.not_saved(integer(1), "store_unavailable", 1, now);
+    for (int i = 0; i < 1'000; ++i) failures.saved(integer(2), now);
+  }
+  EXPECT_EQ(failures.take_warning(now), "id 1 cannot save: store_unavailable");
+  failures.saved(integer(1), now);
+  EXPECT_EQ(failures.failing_work(now).size(), 0U);
 }
 
 TEST_F(ServerFailuresTest, TheNumberOfIdsIsBounded) {

@@ -306,9 +306,13 @@ std::vector<UnwrittenFile> unwritten_maps(const SupervisionState& state) {
     files.push_back({"children.db", failure->why, failure->since});
   if (const auto& failure = state.stores.records.replica().disk().failure())
     files.push_back({"states.db", failure->error.text, failure->since});
-  if (const auto& outage =
-          state.stores.database ? state.stores.database->session.outage() : std::nullopt)
+  const Database* const database = state.stores.database.get();
+  if (database == nullptr) return files;
+  const auto& stall =
+      database->session.stall() ? database->session.stall() : database->scans.stall();
+  if (const auto& outage = database->session.outage())
     files.push_back({"PostgreSQL", "PostgreSQL is not available: " + outage->why, outage->since});
+  else if (stall) files.push_back({"PostgreSQL", stall->why, stall->since});
   return files;
 }
 

@@ -31,8 +31,16 @@ void RequestQueue::add(Request request, Instant now) {
   const auto until = request.timeout ? std::optional(now + *request.timeout) : std::nullopt;
   waiting_.push_back({.request = std::move(request),
                       .number = ++numbers_,
+                      .added = now,
                       .until = until,
                       .company = kMaxRequests});
+}
+
+Duration RequestQueue::longest_wait(Instant now) const {
+  Duration longest{};
+  for (const Queue* const queue : {&waiting_, &sent_})
+    if (!queue->empty()) longest = std::max(longest, now - queue->front().added);
+  return longest;
 }
 
 void RequestQueue::tick(ProcessContext& context) {

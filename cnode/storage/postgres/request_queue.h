@@ -21,6 +21,8 @@ class RequestQueue {
  public:
   void add(Request, Instant now);
   bool is_empty() const { return waiting_.empty() && sent_.empty(); }
+  // Returns how long the oldest request has been here.
+  Duration longest_wait(Instant now) const;
   void clear() {
     waiting_.clear();
     sent_.clear();
@@ -48,6 +50,7 @@ class RequestQueue {
   struct Queued {
     Request request;
     std::uint64_t number = 0;
+    Instant added;
     std::optional<Instant> until;
     Attempt attempt = Attempt::first;
     Standing standing = Standing::ordinary;

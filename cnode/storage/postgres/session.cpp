@@ -17,6 +17,9 @@ constexpr Duration kRenewalInterval = std::chrono::milliseconds(900);
 constexpr Duration kPollingInterval = std::chrono::milliseconds(400);
 constexpr Duration kScansStayOpen = std::chrono::seconds(5);
 constexpr Duration kSnapshotStaysOpen = std::chrono::seconds(60);
+// This is less than the timeout of a write, and more than that of a probe.
+constexpr Duration kLongWait = std::chrono::seconds(3);
+constexpr std::uint64_t kFewestSetbacks = 3;
 constexpr Duration kComplaintInterval = std::chrono::seconds(10);
 // No transaction is delayed for this long, and `changes` keeps its rows for longer.
 constexpr std::chrono::seconds kNotableJump{30};
@@ -73,6 +76,7 @@ bool Session::may_take_over(Instant now) const {
 
 void Session::tick(ProcessContext& context) {
   const Instant now = context.time().now;
+  watch_progress(context);
   requests_.tick(context);
   const bool is_needed = is_member() ? !node_.empty() : !requests_.is_empty();
   const bool is_unused =
@@ -81,6 +85,21 @@ void Session::tick(ProcessContext& context) {
   if (phase_ == Phase::closed && is_needed) open();
   else if (phase_ == Phase::idle && !is_needed && is_unused) close();
   else send(now);
+}
+
+void Session::watch_progress(ProcessContext& context) {
+  const Instant now = context.time().now;
+  // An outage is reported as that, and a backup reports to its operator.
+  if (outage_ || options_.purpose == Purpose::backup) setbacks_.end();
+  else if (requests_.longest_wait(now) >= kLongWait) setbacks_.add(now);
+
+  if (!setbacks_.is_lasting(now) || setbacks_.count() < kFewestSetbacks) return stall_.reset();
+  const bool has_error = !last_error_.empty() && last_error_at_ >= setbacks_.first();
+  const std::string why =
+      "requests to PostgreSQL keep " + (has_error ? "failing: " + last_error_ : "waiting") +
+      "; look for locks and long transactions in pg_stat_activity, and into the server's log";
+  if (!stall_) context.log(LogLevel::warning, why);
+  stall_ = Outage{why, setbacks_.first()};
 }
 
 // ---- sending ---------------------------------------------------------------------------------
@@ -242,6 +261,10 @@ void Session::aborted(ProcessContext& context, const sql::Aborted& abort) {
     return close();
   }
   if (failure == Failure::outage) return lost(context, abort.why);
+  last_error_ = abort.why;
+  last_error_at_ = now;
+  // After any other failure the request is repeated, and so counts by its wait.
+  if (failure == Failure::data) setbacks_.add(now);
   const bool is_of_request = failure == Failure::data
                                  ? requests_.refused(context, statement, abort.why)
                                  : requests_.contended(statement);

@@ -17,6 +17,7 @@
 // It is used on the node's thread only, and owns no socket or clock.
 #pragma once
 
+#include "otp/util/streak.h"
 #include "storage/postgres/request_queue.h"
 
 namespace supervisorring::postgres {
@@ -82,6 +83,8 @@ class Session {
   void end_snapshot() { is_spent_ = true; }
 
   const std::optional<Outage>& outage() const { return outage_; }
+  // Tells whether requests keep failing or waiting although the server is available.
+  const std::optional<Outage>& stall() const { return stall_; }
   // It names the database and schema, and is empty until the first connection.
   const std::string& identity() const { return identity_; }
   // The tables have been missing for a while, and the listener forbids creating them.
@@ -129,6 +132,7 @@ class Session {
   void refuse_tables(ProcessContext&, const std::string& what);
   std::int64_t least_epoch(Instant now) const;
 
+  void watch_progress(ProcessContext&);
   void send(Instant now);
   void committed(ProcessContext&, const sql::Results&);
   void concluded(ProcessContext&, const sql::Results&);
@@ -146,7 +150,10 @@ class Session {
   std::string node_, identity_;
   Phase phase_ = Phase::closed;
   RequestQueue requests_;
-  std::optional<Outage> outage_;
+  std::optional<Outage> outage_, stall_;
+  Streak setbacks_;
+  std::string last_error_;
+  Instant last_error_at_{};
   std::uint64_t misses_ = 0;
   bool is_pooled_ = false, was_aborted_ = false, must_poll_ = false, is_spent_ = false;
   std::size_t statements_ = 0;  // in the open transaction

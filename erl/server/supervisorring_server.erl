@@ -701,8 +701,9 @@ reminded(held_posts, Server) ->
 reminded(load, #server{load = Load} = Server) ->
     Ledger = supervisorring_ledger:sweep(wall_ms(), Server#server.ledger),
     Open = supervisorring_ledger:open_calls(Ledger),
+    Unawaited = case keeps_caller_waiting(Server) of true -> 0; false -> 1 end,
     notify(server_load, Load#{open_calls => Open, queued => queued(Server),
-                              running_ms => running_ms(Server)}, Server),
+                              running_ms => running_ms(Server), unawaited => Unawaited}, Server),
     Reported = Server#server{load = none, ledger = Ledger},
     case {Open, Server#server.phase} of
         {0, idle} ->
@@ -723,6 +724,15 @@ ask_for_passivation(#server{passivate_after = After} = Server) ->
 queued(#server{closing = none, queue = Queue}) -> queue:len(Queue);
 queued(#server{queue = Queue}) ->
     queue:len(Queue) + element(2, process_info(self(), message_queue_len)).
+
+keeps_caller_waiting(#server{item = Item, queue = Queue} = Server) ->
+    is_users_call(Item) orelse queue:any(fun is_users_call/1, Queue) orelse
+        queued(Server) > queue:len(Queue).
+
+is_users_call({call, _, {'$request', _, _, _, _, Request}, _})
+  when element(1, Request) =:= '$messages' -> false;
+is_users_call({call, _, _, _}) -> true;
+is_users_call(_Item) -> false.
 
 running_ms(#server{phase = idle}) -> 0;
 running_ms(#server{phase = {_, _, Began}}) -> (now_us() - Began) div 1000;

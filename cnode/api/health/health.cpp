@@ -7,6 +7,7 @@
 
 #include "api/health/phrases.h"
 #include "otp/term/failure_summary.h"
+#include "otp/util/streak.h"
 
 namespace supervisorring {
 namespace {
@@ -65,6 +66,7 @@ class HealthAssessment {
       check_failures(supervisor);
       check_servers(supervisor);
       check_messages(supervisor);
+      check_deliveries(supervisor);
     }
     check_callbacks();
     if (const std::string error = status_["http_error"].text(); !error.empty())
@@ -104,12 +106,14 @@ class HealthAssessment {
   void check_failures(const StatusPart& supervisor);
   void check_servers(const StatusPart& supervisor);
   void check_messages(const StatusPart& supervisor);
+  void check_deliveries(const StatusPart& supervisor);
   void check_callbacks();
 
   const StatusPart status_;
   const std::string node_;
   std::vector<HealthProblem> problems_;
   std::vector<std::string> stuck_servers_;  // as "ID of SUPERVISOR"
+  std::vector<std::string> pools_;          // the supervisors with servers on demand
 };
 
 void HealthAssessment::check_maintenance() {
@@ -315,11 +319,13 @@ void HealthAssessment::check_failures(const StatusPart& supervisor) {
 void HealthAssessment::check_servers(const StatusPart& supervisor) {
   const StatusPart servers = supervisor["servers"];
   const std::string name = supervisor["name"].name();
+  if (servers.term.is_map()) pools_.push_back(name);
   std::string named_state;
   for (const StatusPart& load : servers["slowest"].items()) {
     const std::string state = load["state"].text(), server = load["id"].text() + " of " + name;
     if (state == "stuck") stuck_servers_.push_back(server);
-    if (state == "slow" || std::exchange(named_state, state) == state) continue;
+    if (state == "slow" || load["harmless"].is() || std::exchange(named_state, state) == state)
+      continue;
     const std::string detail = "server " + server + " has " + phrase::load(load.term);
     if (state == "stuck")
       degraded("stuck",
@@ -342,22 +348,36 @@ void HealthAssessment::check_messages(const StatusPart& supervisor) {
                  " failed at every attempt; fix the cause, and then retry or drop each");
     suggest("messages", {name});
   }
-  if (const std::int64_t late = supervisor["servers"]["overdue_messages"].number();
-      late > 0 && !status_["paused"].is()) {
-    const std::string count =
-        phrase::count(late, "overdue timer or message", "overdue timers or messages");
-    degraded("overdue", name + " has " + count,
-             "a target crashes, postpones, is busy or does not run, so " + name + " has " + count);
-    suggest("messages", {name});
-  }
+}
+
+// A message is also late while its slow handler runs, or after `postpone`, and neither is a fault.
+void HealthAssessment::check_deliveries(const StatusPart& supervisor) {
+  const StatusPart servers = supervisor["servers"];
+  if (status_["paused"].is() || servers["pending_messages"].term == integer(0)) return;
+
+  // Release 0.6 does not count the stalled ones.
+  const StatusPart stalled = servers["stalled_messages"], overdue = servers["overdue_messages"];
+  const std::string name = supervisor["name"].name(), error = servers["delivery_error"].text();
+  if (error.empty() && (stalled.term.is_nil() ? overdue : stalled).number() == 0) return;
+
+  const std::string count = phrase::count(std::max<std::int64_t>(overdue.number(), 1),
+                                          "overdue timer or message", "overdue timers or messages");
+  degraded("overdue", name + " has " + count,
+           name + " has " + count + ", since " +
+               (error.empty() ? "a target is busy, postpones or does not run" : error));
+  suggest("messages", {name});
 }
 
 // There is at most one for each thread of the C++ children.
 void HealthAssessment::check_callbacks() {
   for (const StatusPart& child : status_["stuck"].items()) {
     const std::string id = to_text(child["id"].term, 300), name = child["supervisor"].name();
-    if (std::ranges::count(stuck_servers_, id + " of " + name) > 0) continue;
     const std::string callback = child["callback"].text(), registered = child["name"].text();
+    // A server is judged by its load, until it has stalled by any measure.
+    const bool has_stalled = std::chrono::seconds(child["seconds"].number()) > kStalledAfter;
+    const bool is_server = !callback.empty() && std::ranges::count(pools_, name) > 0;
+    if (is_server && !has_stalled) continue;
+    if (std::ranges::count(stuck_servers_, id + " of " + name) > 0) continue;
     degraded("stuck", "Code of a child does not return",
              child["pid"].text() + " " + child["module"].text() +
                  (registered.empty() ? "" : " " + registered) +

@@ -9,6 +9,9 @@
 
 namespace supervisorring {
 
+// Work that nobody waits for stands still after this time, which leaves 5 of 30 s to report it.
+inline constexpr Duration kStalledAfter = std::chrono::seconds(25);
+
 class Streak {
  public:
   // A failover is over sooner.

@@ -8,6 +8,8 @@
 #include <tuple>
 #include <utility>
 
+#include "otp/util/streak.h"
+
 namespace supervisorring {
 namespace {
 
@@ -46,10 +48,16 @@ ServerLoads::State ServerLoads::Load::state() const {
   return is_slow || report.queued >= kNotableQueue ? State::slow : State::ok;
 }
 
+bool ServerLoads::Load::is_harmless() const {
+  return state() >= State::backlog && report.is_unawaited && report.refusals == 0 &&
+         report.queued < kLongQueue && std::chrono::milliseconds(report.running_ms) < kStalledAfter;
+}
+
 Term ServerLoads::Load::term(const Term& id) const {
   static constexpr std::array kNames{"ok", "slow", "backlog", "stuck"};
   return Term::map({{atom("id"), binary(to_text(id, 300))},
                     {atom("state"), atom(kNames.at(static_cast<std::size_t>(state())))},
+                    {atom("harmless"), Term::boolean(is_harmless())},
                     {atom("queued"), Term::unsigned_integer(report.queued)},
                     {atom("open_calls"), Term::unsigned_integer(report.open_calls)},
                     {atom("running_ms"), Term::unsigned_integer(report.running_ms)},
@@ -84,16 +92,16 @@ std::vector<Term::Pair> ServerLoads::figures(Instant now) const {
   for (const auto& [id, reported] : loads_) {
     const Load load = reported.without_expired(now);
     open_calls += load.report.open_calls;
-    if (load.state() == State::stuck) ++stuck;
-    if (load.state() == State::backlog) ++backlogged;
+    if (load.state() == State::stuck && !load.is_harmless()) ++stuck;
+    if (load.state() == State::backlog && !load.is_harmless()) ++backlogged;
     if (load.state() != State::ok) notable.emplace_back(&id, load);
   }
   const auto end =
       notable.begin() + static_cast<std::ptrdiff_t>(std::min(kShownLoads, notable.size()));
   std::ranges::partial_sort(notable, end, std::greater(), [](const auto& each) {
     const Report& report = each.second.report;
-    return std::tuple(each.second.state(), std::max(report.running_ms, report.slowest_ms),
-                      report.queued);
+    const State rank = each.second.is_harmless() ? State::slow : each.second.state();
+    return std::tuple(rank, std::max(report.running_ms, report.slowest_ms), report.queued);
   });
   std::vector<Term> slowest;
   for (auto each = notable.begin(); each != end; ++each)

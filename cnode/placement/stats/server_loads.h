@@ -8,6 +8,9 @@
 //     open_calls => Count,   the calls without a reply, including the running and deferred ones
 //     running_ms => Ms,      how long the current callback has run
 //     slowest_ms => Ms}      the longest callback of the last minute, or 0 if none was slow
+//
+// It also has `harmless => true` if it is stuck or backlogged, but only with background work that
+// still makes progress. Such a server does not count.
 #pragma once
 
 #include <cstdint>
@@ -25,6 +28,7 @@ class ServerLoads {
   struct Report {
     std::uint64_t open_calls = 0, queued = 0, running_ms = 0;
     std::uint64_t slowest_ms = 0, refusals = 0;  // since the previous report
+    bool is_unawaited = false;                   // No call of the application is queued or running.
   };
   void reported(const Term& id, const Report&, Instant now);
 
@@ -41,6 +45,7 @@ class ServerLoads {
 
     Load without_expired(Instant now) const;
     State state() const;
+    bool is_harmless() const;
     Term term(const Term& id) const;
   };
 

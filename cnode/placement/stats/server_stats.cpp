@@ -58,7 +58,7 @@ void ServerStats::reported(const Term& id, const Term& load, Instant now) {
   crashes_ += count("crash");
   loads_.reported(id,
                   {count("open_calls"), count("queued"), count("running_ms"), count("slowest_ms"),
-                   count("refusal")},
+                   count("refusal"), count("unawaited") > 0},
                   now);
 
   // Only a report with crashes has a `reason`. That of a failed activation has none.

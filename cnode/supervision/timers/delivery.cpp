@@ -4,8 +4,10 @@
 #include <chrono>
 #include <string>
 
+#include "otp/term/failure_summary.h"
 #include "supervision/timers/due_scanner.h"
 #include "supervision/timers/row_times.h"
+#include "supervisorring/any_duration.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {
@@ -16,6 +18,8 @@ constexpr RetryPolicy kUnavailableRetry{kMaxTimerMs, 50,
                                         kLongestPostponement / std::chrono::milliseconds(1)};
 // By then a failover is over.
 constexpr std::int64_t kLoggedPostponement = 10;
+// Health hears of these and all later ones. The postponements before that one take 6 s.
+constexpr std::int64_t kReportedCrash = 3, kReportedPostponement = 8;
 // A target that has so many requests of this member open gets no more, so calls still find room.
 constexpr std::size_t kMaxOpenDeliveries = 256;
 // An older write would leave the delivery too little of its life.
@@ -246,6 +250,7 @@ void Delivery::postpone_timer(ProcessContext& context, const ServerAnswer& obsta
   auto timer = TimerBody::from(rows_[0].body);
   const auto asked = delay_asked_in(obstacle);
   const auto delay = asked ? *asked : backoff_of(timer.notes.retry, timer.crashes++);
+  if (!asked && timer.crashes >= kReportedCrash) report_failure(context, obstacle.value, delay);
   const WallMs now = wall_ms(context);
   timer.notes = {timer.notes.retry, now};
   conclude(context, {rows_[0].update(shifted(now, delay), timer.term())});
@@ -364,22 +369,36 @@ Term Delivery::postponement(ProcessContext& context, const ServerAnswer& obstacl
   const MessageRow& row = rows_[delivered_];
   auto message = MessageBody::from(row.body);
   auto delay = delay_asked_in(obstacle);
-  if (obstacle.kind == ServerAnswer::Kind::failed)
+  if (obstacle.kind == ServerAnswer::Kind::failed) {
     delay = backoff_of(message.notes.retry, message.crashes++);
+    if (message.crashes >= kReportedCrash) report_failure(context, obstacle.value, *delay);
+  }
   if (delay) {
     message.notes = {message.notes.retry};
   } else {
     delay = backoff_of(kUnavailableRetry, message.postponements++);
     message.notes.marks = parts_.suspects.marks_of(context, row);
     if (obstacle.has_died) message.notes.marks = message.notes.marks.value_or(0);
+    if (message.postponements >= kReportedPostponement)
+      report_failure(context, obstacle.value, *delay);
     if (message.postponements == kLoggedPostponement)
-      context.log(LogLevel::warning,
-                  "a message of " + server_text(server_) + " waits for " + server_text(target()) +
-                      ": " +
-                      redacted(to_text(obstacle.value, 300), access_.disclosure(target()[0])));
+      context.log(LogLevel::warning, "a message of " + server_text(server_) + " waits for " +
+                                         server_text(target()) + ": " +
+                                         failure_summary(obstacle.value));
   }
   message.notes.since = wall_ms(context);
   return row.update(shifted(*message.notes.since, *delay), message.term());
+}
+
+void Delivery::report_failure(ProcessContext& context, const Term& reason,
+                              std::chrono::milliseconds pause) const {
+  const SupervisorState* const sup = access_.supervisor(server_[0]);
+  if (sup == nullptr) return;
+
+  const std::string subject =
+      is_timer() ? "a timer of " + server_text(server_) : "a message to " + server_text(target());
+  sup->servers->failures().delivery_failed(subject + " keeps failing: " + failure_summary(reason),
+                                           detail::saturated(pause), context.time().now);
 }
 
 // ---- receipts --------------------------------------------------------------------------------

@@ -100,6 +100,8 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   void acknowledge(ProcessContext&, const std::optional<ServerAnswer>& obstacle);
   Term postponement(ProcessContext&, const ServerAnswer& obstacle) const;
 
+  void report_failure(ProcessContext&, const Term& reason, std::chrono::milliseconds pause) const;
+
   void check_receipts(ProcessContext&);
   void sender_checked(std::size_t index, ProcessContext&, bool is_needed);
   void add_receipt_change(ProcessContext&, Term operation);

@@ -6,7 +6,8 @@ namespace supervisorring {
 namespace {
 
 constexpr const char* kCensusTopic = "census";
-constexpr std::array kBacklogFigures{"pending_messages", "overdue_messages", "dead_letters"};
+constexpr std::array kBacklogFigures{"pending_messages", "overdue_messages", "dead_letters",
+                                     "stalled_messages"};
 // A page holds up the node's thread, or the session in PostgreSQL, for some milliseconds.
 constexpr std::size_t kCountedPage = 2'000;
 // Where a page is slow, as during a long snapshot in PostgreSQL, counting must leave time to wake.

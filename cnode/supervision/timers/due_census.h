@@ -46,7 +46,7 @@ class DueCensus final : public PeerTopic {
 
   Store& store_;
   const ViewDriver& views_;
-  std::array<Tally, 3> tallies_;  // by Backlog
+  std::array<Tally, 4> tallies_;  // by Backlog
   std::size_t turn_ = 0;
   NodeSet listeners_;  // the connected members whose names sort after this one
   Term counter_;       // the member whose counts have come last

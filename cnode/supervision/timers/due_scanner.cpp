@@ -1,4 +1,5 @@
 #include "supervision/timers/due_scanner.h"
+#include "otp/util/streak.h"
 
 namespace supervisorring {
 namespace {
@@ -22,6 +23,7 @@ store::DueRow first_of(Backlog backlog) {
 }
 
 WallMs last_of(Backlog backlog, WallMs now) {
+  if (backlog == Backlog::stalled) return now + -kStalledAfter;
   return backlog == Backlog::overdue ? now + kLongestPostponement : kParked;
 }
 
@@ -29,6 +31,7 @@ WallMs last_of(Backlog backlog, WallMs now) {
 bool is_in(Backlog backlog, RowKind kind, WallMs due, WallMs now) {
   if (backlog == Backlog::dead) return kind == RowKind::dead;
   if (kind != RowKind::timer && kind != RowKind::message) return false;
+  if (backlog == Backlog::stalled) return due <= last_of(backlog, now);
   return backlog == Backlog::pending || due < now + -kOverdueAfter ||
          (kind == RowKind::message && due > now);
 }

@@ -23,7 +23,7 @@ namespace supervisorring {
 inline constexpr Duration kLongestPostponement = std::chrono::seconds(30);
 
 // The rows that operators ask for.
-enum class Backlog : std::uint8_t { pending, overdue, dead };
+enum class Backlog : std::uint8_t { pending, overdue, dead, stalled };
 // They are between these two in the index.
 store::DueRow first_of(Backlog);
 WallMs last_of(Backlog, WallMs now);

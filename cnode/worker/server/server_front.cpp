@@ -426,6 +426,8 @@ void ServerFront::report_load(ProcessContext& context) {
       {atom("running_ms"), integer(running / std::chrono::milliseconds(1))},
       {atom("queued"), Term::unsigned_integer(child_.strand_->mailbox().length())},
       {atom("open_calls"), Term::unsigned_integer(ledger_.open_calls())}};
+  if (is_active_ && !ledger_.keeps_caller_waiting())
+    fields.emplace_back(atom("unawaited"), integer(1));
   if (load->crash_reason) {
     fields.emplace_back(atom("reason"), *load->crash_reason);
     fields.emplace_back(atom("served"), integer(std::exchange(served_, 0)));

@@ -5,6 +5,7 @@
 
 #include "otp/util/overloaded.h"
 #include "supervisorring/external_format.h"
+#include "worker/server/message_rows.h"
 #include "worker/server/message_table.h"
 #include "worker/server/request_digests.h"
 
@@ -68,9 +69,10 @@ Admission ServerLedger::admit(const Term& from, const Term& request, WallMs now)
   }
   const auto [admission, result] = requests_.check(key, WallMs{request[2].to_int64()}, now);
   if (admission == Admission::fresh)
-    return open(
-        from, {key, keep, request[4].is_atom("true"), server::digest_of(request), ack_of(request)},
-        now);
+    return open(from,
+                {key, keep, request[4].is_atom("true"), server::digest_of(request), ack_of(request),
+                 is_from_dispatcher(request)},
+                now);
   // A remembered result may not be saved yet, so it waits like any other.
   release({from, key, result});
   return admission;
@@ -95,6 +97,11 @@ Admission ServerLedger::open(const Term& from, Call call, WallMs now) {
   const auto [opened, is_new] = open_.emplace(from, std::move(call));
   if (is_new && opened->second.key) by_key_.emplace(*opened->second.key, from);
   return Admission::fresh;
+}
+
+bool ServerLedger::keeps_caller_waiting() const {
+  return std::ranges::any_of(
+      open_, [](const auto& each) { return !each.second.since && !each.second.is_of_dispatcher; });
 }
 
 void ServerLedger::sweep(WallMs now) {

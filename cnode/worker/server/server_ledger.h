@@ -84,6 +84,8 @@ class ServerLedger {
   // Returns the open calls whose handlers have returned.
   std::vector<Term> deferred() const;
   bool has_deferred() const;
+  // Tells whether a call of the application is queued or running.
+  bool keeps_caller_waiting() const;
   bool is_open(const Term& from) const { return open_.contains(from); }
   std::size_t open_calls() const { return open_.size(); }
   bool is_settled() const { return unsaved_ != Unsaved::change && !writing_; }
@@ -105,6 +107,7 @@ class ServerLedger {
     bool must_save = false;
     Bytes digest = {};
     Ack ack = Ack::at_once;  // when its caller acknowledges the reply
+    bool is_of_dispatcher = false;
     bool has_inner_calls = false;
     std::vector<Term> retries = {};
     std::optional<std::uint64_t> since = {};  // `changes_` before its handler ran. nullopt: queued

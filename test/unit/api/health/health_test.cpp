@@ -74,6 +74,8 @@ TEST(HealthVerdict, WhatNeedsNoOperatorIsOk) {
   expect_verdict(HealthLevel::ok, "", "up => [a@h], left => [b@h]");
   expect_verdict(HealthLevel::ok, "", pool_with("pending_messages => 9"));
   expect_verdict(HealthLevel::ok, "", pool_with_load("slow"));
+  expect_verdict(HealthLevel::ok, "", pool_with_load("stuck, harmless => true"));
+  expect_verdict(HealthLevel::ok, "", pool_with("overdue_messages => 1, stalled_messages => 0"));
 }
 
 TEST(HealthVerdict, ADegradedNodeStaysReady) {
@@ -85,6 +87,8 @@ TEST(HealthVerdict, ADegradedNodeStaysReady) {
   expect_verdict(level, "wrong_clock", "clock_offset_ms => -4000");
   expect_verdict(level, "dead_letters", pool_with("dead_letters => 1"));
   expect_verdict(level, "overdue", pool_with("overdue_messages => 1"));
+  expect_verdict(level, "overdue", pool_with("stalled_messages => 1"));
+  expect_verdict(level, "overdue", pool_with("stalled_messages => 0, delivery_error => <<\"x\">>"));
   expect_verdict(level, "stuck", pool_with_load("stuck"));
   expect_verdict(level, "backlog", pool_with_load("backlog"));
   expect_verdict(level, "unowned_data", "unowned => [#{supervisor => old}]");

@@ -35,6 +35,15 @@ TEST_F(ServerLoadsTest, AServerThatHasEndedIsNoLongerStuck) {
   EXPECT_EQ(state_at(5), "ok");
 }
 
+TEST_F(ServerLoadsTest, WorkThatNobodyAwaitsMayTakeLonger) {
+  const auto stuck_after = [&](std::uint64_t ms) {
+    loads.reported(id, {.running_ms = ms, .is_unawaited = true}, second(1));
+    return Term::map(loads.figures(second(1))).at("stuck").to_int64();
+  };
+  EXPECT_EQ(stuck_after(24'000), 0);
+  EXPECT_EQ(stuck_after(25'000), 1);
+}
+
 TEST_F(ServerLoadsTest, TheWorstAreNamedAndAllAreCounted) {
   for (std::uint64_t i = 0; i < 50; ++i)
     loads.reported(Term::unsigned_integer(i), {.running_ms = 5'000 + i}, second(1));

@@ -1,6 +1,7 @@
 #include "api/health/health.h"
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <string_view>
 #include <utility>
@@ -71,8 +72,8 @@ class HealthAssessment {
     check_callbacks();
     if (const std::string error = status_["http_error"].text(); !error.empty())
       degraded("no_http", node_ + " cannot open its HTTP port", error + "; it keeps trying");
-    std::ranges::stable_partition(problems_, [](const HealthProblem& problem) {
-      return problem.level == HealthLevel::not_serving;
+    std::ranges::stable_sort(problems_, {}, [](const HealthProblem& problem) {
+      return std::pair(problem.level != HealthLevel::not_serving, symptom_rank(problem.cause));
     });
     return {std::move(problems_)};
   }
@@ -395,6 +396,14 @@ void HealthAssessment::check_callbacks() {
 const char* name_of(HealthLevel level) {
   if (level == HealthLevel::ok) return "ok";
   return level == HealthLevel::degraded ? "degraded" : "not_serving";
+}
+
+int symptom_rank(std::string_view cause) {
+  static constexpr std::array kSymptoms{"saves_failing", "children_failing", "servers_failing",
+                                        "stuck",         "backlog",          "dead_letters",
+                                        "overdue",       "calls_failing"};
+  const auto* const found = std::find(kSymptoms.begin(), kSymptoms.end(), cause);
+  return found == kSymptoms.end() ? 0 : static_cast<int>(found - kSymptoms.begin()) + 1;
 }
 
 Term Health::term() const {

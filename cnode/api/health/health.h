@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "supervisorring/term.h"
@@ -30,6 +31,9 @@ struct Health {
   // Returns #{verdict, problems => [#{level, cause, headline, detail, command, routine}]}.
   Term term() const;
 };
+
+// A problem of a higher rank tends to follow from one of a lower rank, and is listed after it.
+int symptom_rank(std::string_view cause);
 
 // Takes a status (api/admin/status.h) of any release.
 Health assess_health(const Term& status);

@@ -146,7 +146,8 @@ json slow_servers_of(const json& statuses) {
   return slow;
 }
 
-// This node's problems come first. One that all members see is listed once.
+// Causes come before their symptoms, and then this node's problems before those of the others. One
+// that all members see is listed once.
 json problems_of(const json& overview, const Health& health) {
   json problems = to_json(health.term().at("problems"));
   for (json& problem : problems) problem["node"] = overview["status"]["node"];
@@ -166,6 +167,9 @@ json problems_of(const json& overview, const Health& health) {
       problem["node"] = node;
       problems.push_back(problem);
     }
+  std::ranges::stable_sort(problems.get_ref<json::array_t&>(), {}, [](const json& problem) {
+    return symptom_rank(problem["cause"].get<std::string>());
+  });
   return problems;
 }
 

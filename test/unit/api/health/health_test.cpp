@@ -110,6 +110,18 @@ TEST(HealthVerdict, AnOutageComesFirstAndFailsReadiness) {
   expect_verdict(level, "drained", "drain => #{self => true}");
 }
 
+TEST(HealthVerdict, TheDashboardPutsTheCauseOnAnotherMemberAboveItsOwnSymptom) {
+  const Term cause =
+      assess_health(T("#{node => b@h, settled => true, disk => #{slow => true}}")).term();
+  const std::string page = state_text(
+      Term::map({{atom("status"), healthy_status_with(pool_with("stalled_messages => 1"))},
+                 {atom("others"), Term::map({{atom("b@h"), Term::map({{atom("health"), cause}})}})},
+                 {atom("kinds"), T("#{}")},
+                 {atom("owned"), T("#{}")},
+                 {atom("log"), T("[]")}}));
+  EXPECT_NE(page.find(R"("text":"b@h has a slow disk.")"), std::string::npos) << page;
+}
+
 TEST(HealthVerdict, ACommandIsQuotedForTheShell) {
   EXPECT_EQ(assess_health(healthy_status_with(pool_with_load("stuck"))).problems.at(0).command,
             R"(ringnode explain --name a@h Pool '{'\''A'\'',1}')");

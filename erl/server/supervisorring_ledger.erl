@@ -7,7 +7,7 @@
 -export([take_write/2, written/2, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
 -export([post/3, hold/3, serve_dispatcher/4, roll_back/1, save_erasures/2]).
 -export([inner_call/3, inner_reply/2, deferred/1, has_deferred/1, is_blank/1, holds_posts/1]).
--export([save_activation/1, writes_done/1, writes_needed/1, without_largest/2]).
+-export([save_activation/1, writes_done/1, writes_needed/1, without_largest/2, fullness/1]).
 
 -type from() :: gen_server:from().
 -type time() :: supervisorring_requests:time().
@@ -17,6 +17,8 @@
 -type step() :: snapshot() | unchanged.
 -type key() :: plain | {id, supervisorring_requests:key()}.
 -type reply() :: {from(), key(), result() | {ack_later, result()}}.
+-type fullness() :: {Percent :: non_neg_integer(),
+                     replies | messages | timers | dead_letters | senders}.
 
 -define(TABLE, supervisorring_message_table).
 
@@ -59,7 +61,7 @@
                  waiting = [] :: [reply()],
                  writing = none :: none | [reply()]}).
 -opaque ledger() :: #ledger{}.
--export_type([ledger/0, result/0, snapshot/0, step/0]).
+-export_type([ledger/0, result/0, snapshot/0, step/0, fullness/0]).
 
 -define(FORMAT, 1).
 -define(MAX_OPEN_CALLS, 10000).
@@ -492,6 +494,11 @@ written({error, Why}, #ledger{writing = Replies} = Ledger) ->
     [send({From, Key, {failed, {not_saved, Why}}}, Ledger)
      || is_binary(Why), {From, {id, _} = Key, _} <- Replies],
     {not_saved, Why}.
+
+%% Returns the kind of rows that is closest to its limit.
+-spec fullness(ledger()) -> fullness().
+fullness(#ledger{requests = Requests, messages = Messages}) ->
+    max({supervisorring_requests:percent_full(Requests), replies}, ?TABLE:fullness(Messages)).
 
 -spec writes_done(ledger()) -> non_neg_integer().
 writes_done(#ledger{writes_done = Done}) -> Done.

@@ -5,6 +5,7 @@
 -module(supervisorring_message_table).
 
 -export([load/1, post/3, postpone/1, activate/2, drop_own/1, serve/3, commit/1, is_empty/1]).
+-export([fullness/1]).
 
 -type time() :: supervisorring_requests:time().
 -type kind() :: timer | message | receipt | dead.
@@ -33,6 +34,8 @@
                 %% It has the first row of each queue.
                 heads :: gb_sets:set({time(), pos_integer()}),
                 bytes = #{} :: #{kind() | {message, term()} => pos_integer()},
+                %% This queue was the longest when it last changed.
+                longest_outbox = none :: none | queue_id(),
                 %% The queue that the request of the running job has changed, and its row before.
                 before_job = none :: none | replaced | {queue_id(), [{pos_integer(), #row{}}]},
                 edits = #{} :: edits()}).
@@ -83,6 +86,17 @@ used(Table) ->
 
 -spec is_empty(table()) -> boolean().
 is_empty(Table) -> Table =:= unused orelse Table#table.rows =:= #{}.
+
+%% Returns the kind of rows that is closest to its limit.
+-spec fullness(table()) -> supervisorring_ledger:fullness().
+fullness(unused) ->
+    {0, messages};
+fullness(#table{bytes = Bytes, longest_outbox = Longest}) ->
+    Used = fun(Key) -> maps:get(Key, Bytes, 0) end,
+    lists:max([{100 * (Used(message) + Used(Longest)) div ?MAX_OUTBOX_BYTES, messages},
+               {100 * Used(timer) div ?MAX_BACKLOG_BYTES, timers},
+               {100 * Used(dead) div ?MAX_BACKLOG_BYTES, dead_letters},
+               {100 * Used(receipt) div ?MAX_RECEIPT_BYTES, senders}]).
 
 %% Returns the edits since the last commit.
 -spec commit(table()) -> {edits(), table()}.
@@ -304,12 +318,19 @@ set_queue({Kind, _} = Queue, Numbers, Rows, Growth,
           #table{queues = Queues, bytes = Bytes} = Before) ->
     OfQueue = case Kind of message -> add_bytes(Queue, Growth, Bytes); _ -> Bytes end,
     Table = Before#table{rows = Rows, bytes = add_bytes(Kind, Growth, OfQueue),
+                         longest_outbox = longer(Queue, Before#table.longest_outbox, OfQueue),
                          queues = case gb_sets:is_empty(Numbers) of
                                       true -> maps:remove(Queue, Queues);
                                       false -> Queues#{Queue => Numbers}
                                   end},
     Others = lists:foldl(fun gb_sets:delete/2, Before#table.heads, head(Queue, Before)),
     Table#table{heads = lists:foldl(fun gb_sets:insert/2, Others, head(Queue, Table))}.
+
+longer(Queue, Other, Bytes) ->
+    case maps:get(Queue, Bytes, 0) > maps:get(Other, Bytes, 0) of
+        true -> Queue;
+        false -> Other
+    end.
 
 add_bytes(Key, Growth, Bytes) ->
     case maps:get(Key, Bytes, 0) + Growth of

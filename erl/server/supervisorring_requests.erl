@@ -9,7 +9,7 @@
 -module(supervisorring_requests).
 
 -export([load/3, check/4, add/4, forget/2, has/2, find/2, last_expiry/1, horizon/2, take_write/4]).
--export([add_failure/3, without_largest/2]).
+-export([add_failure/3, without_largest/2, percent_full/1]).
 
 -type key() :: term().
 %% Milliseconds since 1970.
@@ -80,6 +80,9 @@ may_be_reused(Key) -> not is_reference(Key).
 -spec horizon(Now :: time(), table()) -> time().
 horizon(Now, #table{horizon = Horizon}) when Horizon > Now + ?MOST_HORIZON_AHEAD_MS -> Now;
 horizon(_Now, #table{horizon = Horizon}) -> Horizon.
+
+-spec percent_full(table()) -> non_neg_integer().
+percent_full(#table{row_bytes = Bytes}) -> 100 * Bytes div ?MAX_ROW_BYTES.
 
 is_full(#table{row_bytes = Bytes}) -> Bytes >= ?MAX_ROW_BYTES.
 

@@ -124,8 +124,10 @@
                  passivate_after :: timeout(),
                  used_at :: microseconds(),
                  served = 0 :: non_neg_integer(), % requests since the last crash
+                 has_many_rows = false :: boolean(),
                  load = none :: none | #{retry | refusal | crash | slowest_ms => pos_integer(),
-                                         served => non_neg_integer(), reason => term()}}).
+                                         served => non_neg_integer(), reason => term(),
+                                         fullest => atom(), fullest_percent => integer()}}).
 -type server() :: #server{}.
 
 -define(HANDLER, supervisorring_handler).
@@ -137,6 +139,7 @@
 -define(TIME_TO_PAUSE_US, 250000).
 -define(MAX_IDLE_CRASHES, 3).
 -define(REPORT_MS, 1000).
+-define(NOTABLE_PERCENT, 50).
 %% A server that only owes replies just keeps its last report valid, which lasts for 3 s.
 -define(IDLE_REPORT_MS, 2500).
 -define(SLOW_CALLBACK_US, 100000).
@@ -217,7 +220,7 @@ init({Parent, Module, Child, PassivateAfter, Host}) ->
     Deletion = supervisorring_ledger:deletion(wall_ms(), Ledger),
     Deletion =:= none orelse await_erasure(),
     Grace = case Deletion of due -> 0; _ -> ?FIRST_REQUEST_US end,
-    advance(Server#server{used_at = now_us() + Grace}).
+    advance(note_fullness(Server#server{used_at = now_us() + Grace})).
 
 await_activation(#server{phase = activating, handler = Handler} = Server) ->
     receive
@@ -644,8 +647,8 @@ end_write(Result, #server{written = {Began, Bytes}, ledger = Before} = Server) -
             Measured = #{duration_us => Took, bytes => Bytes,
                          open_calls => supervisorring_ledger:open_calls(Ledger)},
             supervisorring_emitter:server(save, Measured, Server#server.child),
-            Server#server{ledger = Ledger, write = none, sent = none,
-                          write_us = average(Server#server.write_us, Took)};
+            note_fullness(Server#server{ledger = Ledger, write = none, sent = none,
+                                        write_us = average(Server#server.write_us, Took)});
         {not_saved, Why} = NotSaved ->
             is_binary(Why) andalso logger:error("supervisorring: server ~tP: not saved: ~ts",
                                                 [Server#server.child, 12, Why]),
@@ -744,6 +747,17 @@ note_duration(Us, Server) when Us < ?SLOW_CALLBACK_US ->
 note_duration(Us, Server) ->
     #server{load = Load} = report_soon(Server),
     Server#server{load = Load#{slowest_ms => max(Us div 1000, maps:get(slowest_ms, Load, 0))}}.
+
+%% One more report follows when the rows have shrunk.
+note_fullness(#server{ledger = Ledger, has_many_rows = HadMany} = Server) ->
+    case supervisorring_ledger:fullness(Ledger) of
+        {Percent, What} when Percent >= ?NOTABLE_PERCENT; HadMany ->
+            #server{load = Load} = report_soon(Server),
+            Server#server{load = Load#{fullest => What, fullest_percent => Percent},
+                          has_many_rows = Percent >= ?NOTABLE_PERCENT};
+        _ ->
+            Server
+    end.
 
 %% A server that has never had a state may still have subscribers or a cache.
 may_end_early(#server{module = Module, ledger = Ledger}) ->

@@ -24,6 +24,7 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 //                       members => all | native | beam | [Node], members_note => binary(),
 //                       progress => binary(), pending => [{Id, Text}],
 //                       restarting, quarantined,  how many children cannot start
+//                       failing_work, near_limits,  see placement/stats
 //                       failures => [map()]}],    see supervision/processes/failing_children.h
 //     unavailable => binary(),     why no call is served, see placement/watches/availability.h
 //     awaits_vote => boolean(),    see placement/membership/view_driver.h

@@ -64,6 +64,7 @@ class HealthAssessment {
     check_data();
     for (const StatusPart& supervisor : status_["supervisors"].items()) {
       check_children(supervisor);
+      check_limits(supervisor);
       check_failures(supervisor);
       check_servers(supervisor);
       check_messages(supervisor);
@@ -104,6 +105,7 @@ class HealthAssessment {
   void check_members();
   void check_data();
   void check_children(const StatusPart& supervisor);
+  void check_limits(const StatusPart& supervisor);
   void check_failures(const StatusPart& supervisor);
   void check_servers(const StatusPart& supervisor);
   void check_messages(const StatusPart& supervisor);
@@ -295,6 +297,18 @@ void HealthAssessment::check_children(const StatusPart& supervisor) {
              phrase::count(count, "child does", "children do") + " not start or move",
              "starts or handoffs of " + name + " have failed and are retried; the log says why");
   }
+}
+
+void HealthAssessment::check_limits(const StatusPart& supervisor) {
+  const auto fullest = supervisor["near_limits"].items();
+  if (fullest.empty()) return;
+
+  const std::string name = supervisor["name"].name();
+  std::string detail = "in " + name + ", ";
+  for (const StatusPart& usage : fullest) detail += usage["text"].text() + "; ";
+  degraded("near_limit", "Data of " + name + " is close to a limit",
+           detail + "requests that would exceed a limit fail");
+  suggest("explain", {name, fullest[0]["id"].text()});
 }
 
 void HealthAssessment::check_failures(const StatusPart& supervisor) {

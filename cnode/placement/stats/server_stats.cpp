@@ -60,6 +60,8 @@ void ServerStats::reported(const Term& id, const Term& load, Instant now) {
                   {count("open_calls"), count("queued"), count("running_ms"), count("slowest_ms"),
                    count("refusal"), count("unawaited") > 0},
                   now);
+  if (const Term* const fullest = load.is_map() ? load.find("fullest") : nullptr)
+    limits_.rows_reported(id, *fullest, count("fullest_percent"), now);
 
   // Only a report with crashes has a `reason`. That of a failed activation has none.
   const Term* const reason = load.is_map() ? load.find("reason") : nullptr;
@@ -75,7 +77,14 @@ std::vector<std::string> ServerStats::take_warnings(const Term& supervisor, Inst
   std::vector<std::string> lines;
   if (const auto warning = failures_.take_warning(now))
     lines.push_back("requests to " + to_text(supervisor, 100) + " fail, since " + *warning);
+  for (const std::string& warning : limits_.take_warnings(now))
+    lines.push_back("in " + to_text(supervisor, 100) + ", " + warning);
   return lines;
+}
+
+void ServerStats::forget(const Term& id) {
+  failures_.forget(id);
+  limits_.forget(id);
 }
 
 Term ServerStats::load_of(const Term& id, Instant now) const {

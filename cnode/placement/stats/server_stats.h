@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "otp/term/durations.h"
+#include "placement/stats/near_limits.h"
 #include "placement/stats/server_failures.h"
 #include "placement/stats/server_loads.h"
 #include "supervisorring/term.h"
@@ -21,7 +22,7 @@ class ServerStats {
   void passivated() { ++passivations_; }
   void saved(const Term& id, std::size_t bytes, Duration took, Instant now);
   // `load` is a map with the counts `retry`, `refusal` and `crash` since the last report, and with
-  // the figures of ServerLoads::Report.
+  // the figures of ServerLoads::Report. It may have `fullest` and `fullest_percent` for NearLimits.
   void reported(const Term& id, const Term& load, Instant now);
 
   // Returns the lines that are due for the log.
@@ -30,6 +31,9 @@ class ServerStats {
   const Durations& saves() const { return saves_; }
   const ServerLoads& loads() const { return loads_; }
   ServerFailures& failures() { return failures_; }
+  NearLimits& limits() { return limits_; }
+  // The child has been deleted.
+  void forget(const Term& id);
   // Returns the load of server_loads.h. After a recent failure, it has a sentence as `failure`.
   Term load_of(const Term& id, Instant now) const;
   // Returns the other figures, as api/admin/status.h names them.
@@ -48,6 +52,7 @@ class ServerStats {
   Durations saves_;
   ServerLoads loads_;
   ServerFailures failures_;
+  NearLimits limits_;
   // The ids that have saved most, and the largest, in this minute and the one before.
   Writers current_, previous_;
   Instant minute_began_{};

@@ -391,7 +391,7 @@ void Activator::delete_server(ProcessContext& context, const Term& id,
       return parts_.dispatcher.access().activate_and_ask(
           own, tuple(sup_.name, id), table_change(atom("always"), {}, atom("delete")),
           [then](ProcessContext& in, const auto& answer) { then(in, deletion_answer(answer)); });
-    sup_.servers->failures().forget(id);
+    sup_.servers->forget(id);
     delete_child(own);
   };
   deleting_.insert(id);

@@ -17,12 +17,14 @@ namespace {
 enum class OfServer : bool { no, yes };
 
 Store::Answer counting_save(ProcessContext& context, const SupervisorState& sup, const Term& id,
-                            OfServer of_server, std::size_t bytes, Store::Answer then) {
+                            const Term& part, OfServer of_server, std::size_t bytes,
+                            Store::Answer then) {
   return [=, stats = sup.servers, began = context.time().now, then = std::move(then)](
              ProcessContext& in, const StoreResult& result) {
     const Instant now = in.time().now;
     if (result) {
       stats->failures().saved(id, now);
+      stats->limits().state_saved(id, part, bytes, now);
       if (of_server == OfServer::yes) stats->saved(id, bytes, now - began, now);
     } else if (!result.is(StoreError::needs_whole)) {
       stats->failures().not_saved(id, failure_summary(result.reason()), 1, now);
@@ -71,7 +73,7 @@ void Committer::submit(ProcessContext& context, Source source, const ChildKey& c
   const SupervisorState* const sup = supervisors_.find(child.supervisor);
   if (sup) {
     const OfServer of_server{sup->flags.on_demand && source != Source::beam_checkpoint};
-    then = counting_save(context, *sup, child.id, of_server, state_size, std::move(then));
+    then = counting_save(context, *sup, child.id, part, of_server, state_size, std::move(then));
   }
   then = dispatcher_.watching(context, child, role, change, std::move(then));
   // A C++ candidate that has its state serves the callers that have found it by its registered

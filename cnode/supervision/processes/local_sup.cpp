@@ -575,6 +575,7 @@ void LocalSup::delete_child(ProcessContext& context, const Call& call) {
       in.run_in(self, [=](ProcessContext& last) { then(last, outcome); });
     };
     parts_.dispatcher.forget({sup_->name, id});
+    sup_->servers->forget(id);
     parts_.store.remove(own, {sup_->name, id}, answer_as_term(removed));
   };
   carry_out(context, {call.request, asked_by::Code{deleted, request_tag(call.caller)}});

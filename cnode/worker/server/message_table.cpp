@@ -190,15 +190,30 @@ bool MessageTable::apply(const Term& operation, Limit limit) {
   return true;
 }
 
+std::size_t MessageTable::bytes_in(RowKind kind) const {
+  const auto used = bytes_.find(kind);
+  return used == bytes_.end() ? 0 : used->second;
+}
+
+std::size_t MessageTable::bytes_in(const Term& queue) const {
+  const auto found = queues_.find(queue);
+  return found == queues_.end() ? 0 : found->second.bytes;
+}
+
 bool MessageTable::has_room(const Term& queue, std::size_t added, std::size_t removed) const {
   const RowKind kind = kind_of_queue(queue);
-  const auto used = bytes_.find(kind);
-  const std::size_t total = (used == bytes_.end() ? 0 : used->second) + added - removed;
+  const std::size_t total = bytes_in(kind) + added - removed;
   if (kind != RowKind::message)
     return total <= (kind == RowKind::receipt ? kMaxReceiptBytes : kMaxBacklogBytes);
-  const auto own = queues_.find(queue);
-  return total + (own == queues_.end() ? 0 : own->second.bytes) + added - removed <=
-         kMaxOutboxBytes;
+  return total + bytes_in(queue) + added - removed <= kMaxOutboxBytes;
+}
+
+server::Fullness MessageTable::fullness() const {
+  const std::size_t outbox = bytes_in(RowKind::message) + bytes_in(longest_outbox_);
+  return server::Fullness{"messages", 100 * outbox / kMaxOutboxBytes}
+      .or_fuller({"timers", 100 * bytes_in(RowKind::timer) / kMaxBacklogBytes})
+      .or_fuller({"dead_letters", 100 * bytes_in(RowKind::dead) / kMaxBacklogBytes})
+      .or_fuller({"senders", 100 * bytes_in(RowKind::receipt) / kMaxReceiptBytes});
 }
 
 bool MessageTable::put(const MessageRow& row, Limit limit) {
@@ -245,7 +260,10 @@ std::optional<MessageTable::Entry> MessageTable::replace(std::int64_t number,
       queue.numbers.insert(number);
       queue.bytes += added.bytes;
     });
-    bytes_[kind_of_queue(added.row.queue)] += added.bytes;
+    const RowKind kind = kind_of_queue(added.row.queue);
+    bytes_[kind] += added.bytes;
+    if (kind == RowKind::message && bytes_in(added.row.queue) > bytes_in(longest_outbox_))
+      longest_outbox_ = added.row.queue;
   }
   return old;
 }

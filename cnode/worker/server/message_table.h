@@ -58,6 +58,7 @@ class MessageTable {
 
   bool empty() const { return rows_.empty(); }
   bool has_dead_letters() const;
+  server::Fullness fullness() const;
   Term side_rows() const;
 
  private:
@@ -74,6 +75,8 @@ class MessageTable {
 
   bool holds(const Term& guard) const;
   void erase_kinds(std::initializer_list<RowKind>);
+  std::size_t bytes_in(RowKind) const;
+  std::size_t bytes_in(const Term& queue) const;
   bool has_room(const Term& queue, std::size_t added, std::size_t removed) const;
   Term due_queues(const Term& busy, WallMs now) const;
   const MessageRow* find(const Term& number, const Term& id) const;
@@ -89,6 +92,7 @@ class MessageTable {
   std::unordered_map<Term, Queue> queues_;
   std::set<std::pair<WallMs, std::int64_t>> heads_;  // the first row of each queue
   std::map<RowKind, std::size_t> bytes_;
+  Term longest_outbox_;  // This queue was the longest when it last grew.
   Undo undo_;
   std::optional<Undo> before_job_;  // the rows that the request of the running job has changed
 };

@@ -92,6 +92,10 @@ const Term* RequestTable::find(const Term& key) const {
   return row == rows_.end() ? nullptr : &row->second.entry.result;
 }
 
+server::Fullness RequestTable::fullness() const {
+  return {"replies", 100 * row_bytes_ / kMaxReplyRowBytes};
+}
+
 bool RequestTable::is_full() const { return row_bytes_ >= kMaxReplyRowBytes; }
 
 WallMs RequestTable::last_expiry() const {

@@ -53,6 +53,7 @@ class RequestTable {
   // have no large one.
   std::optional<Term> without_largest(const Term& edits);
 
+  server::Fullness fullness() const;
   WallMs horizon_at(WallMs now) const;
   Term horizon() const { return supervisorring::to_term(horizon_); }
   Term to_term() const;  // the inline entries

@@ -19,6 +19,15 @@ constexpr Duration kLongestErasureWait = std::chrono::minutes(15);
 
 std::int64_t in_microseconds(Duration time) { return time / std::chrono::microseconds(1); }
 
+// An earlier instance may have reported them. No kind of rows is notable below this size.
+bool has_many_side_rows(const Term& record) {
+  constexpr std::size_t kManyBytes = 2U << 20;
+  std::size_t bytes = 0;
+  if (record.is_tuple(7))
+    for (const Term& row : record[6].elements()) bytes += row[2].bytes().size();
+  return bytes >= kManyBytes;
+}
+
 }  // namespace
 
 ServerFront::ServerFront(ProcessContext& context, NativeChild& child, ServerOptions options)
@@ -36,7 +45,9 @@ WallMs ServerFront::wall_now(ProcessContext& context) {
 
 Term ServerFront::load(const Term& record) {
   try {
-    if (server::is_record(record)) ledger_.load(record);
+    if (!server::is_record(record)) return record;
+    ledger_.load(record);
+    has_many_rows_ = has_many_side_rows(record);
     return record;
   } catch (const BadTerm&) {
     // The worker refuses this as it does any unknown format.
@@ -173,7 +184,9 @@ void ServerFront::apply(ProcessContext& context, const ServerEvent& event) {
         used_at_ = context.time().now;
         if (answer.result.is_atom("late")) count(context, "refusal", &Load::refusals);
       },
-      [&](const report::RowsErased&) {
+      [&](const report::RowsEdited& rows) { message_fullness_ = rows.fullness; },
+      [&](const report::RowsErased& rows) {
+        message_fullness_ = rows.fullness;
         context.send_after(ServerLedger::kErasuresWait, context.self(),
                            tuple(atom("$server_reminder"), integer(ledger_.erasure_batch())));
       },
@@ -298,6 +311,10 @@ void ServerFront::written(ProcessContext& context, const StoreResult& result) {
                                        ": not saved: " + std::string(result.detail().bytes()));
     child_.strand_->push_urgent(child_event::Abort{*reason});
   }
+  // One more report follows when the rows have shrunk.
+  const server::Fullness fullness = ledger_.fullness().or_fuller(message_fullness_);
+  if (std::exchange(has_many_rows_, fullness.is_notable()) || has_many_rows_)
+    load_report(context).fullness = fullness;
   advance(context);
 }
 
@@ -428,6 +445,10 @@ void ServerFront::report_load(ProcessContext& context) {
       {atom("open_calls"), Term::unsigned_integer(ledger_.open_calls())}};
   if (is_active_ && !ledger_.keeps_caller_waiting())
     fields.emplace_back(atom("unawaited"), integer(1));
+  if (load->fullness) {
+    fields.emplace_back(atom("fullest"), atom(load->fullness->what));
+    fields.emplace_back(atom("fullest_percent"), Term::unsigned_integer(load->fullness->percent));
+  }
   if (load->crash_reason) {
     fields.emplace_back(atom("reason"), *load->crash_reason);
     fields.emplace_back(atom("served"), integer(std::exchange(served_, 0)));

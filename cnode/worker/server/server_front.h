@@ -43,6 +43,7 @@ class ServerFront {
     std::int64_t retries = 0, refusals = 0, crashes = 0;
     Duration slowest{};
     std::optional<Term> crash_reason = {};
+    std::optional<server::Fullness> fullness = {};
   };
 
   // Returns the time for the ledger, and tells it how far that is in doubt.
@@ -91,6 +92,8 @@ class ServerFront {
   std::vector<Term> before_activation_;
   bool is_active_ = false, is_terminating_ = false, worker_traps_exits_ = false;
   bool awaits_erasure_ = false;  // its reminder runs
+  server::Fullness message_fullness_;
+  bool has_many_rows_ = false;
   bool has_held_posts_ = false;
   // It has no timers, monitors or contacts that a passivation would end.
   bool only_serves_ = false;

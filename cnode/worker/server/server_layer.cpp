@@ -238,7 +238,8 @@ void ServerLayer::prepare_handoff() {
 
 void ServerLayer::report_edits() {
   if (stored_ == Stored::nothing) stored_ = Stored::state;
-  report_.emplace_back(server_report::RowsEdited{messages_->commit(), !messages_->empty()});
+  report_.emplace_back(
+      server_report::RowsEdited{messages_->commit(), !messages_->empty(), messages_->fullness()});
 }
 
 std::optional<ServerLayer::DueMessage> ServerLayer::serve_dispatcher(const Term& request) {
@@ -250,7 +251,8 @@ std::optional<ServerLayer::DueMessage> ServerLayer::serve_dispatcher(const Term&
       // That write may be the first one, for which the activation's posts have waited.
       report_held();
     } else if (messages_->is_staged()) {
-      report_.emplace_back(server_report::RowsErased{messages_->commit(), !messages_->empty()});
+      report_.emplace_back(server_report::RowsErased{messages_->commit(), !messages_->empty(),
+                                                     messages_->fullness()});
     }
     report_.emplace_back(server_report::DispatcherAnswered{job_.from, ok_answer(reply)});
     job_.has_no_handler = true;

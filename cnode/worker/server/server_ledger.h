@@ -96,6 +96,7 @@ class ServerLedger {
   // It is marked as deleted only because it has written without having a state.
   bool is_blank() const { return is_blank_ && is_deleted(); }
   bool has_had_state() const { return (is_stored_ || unsaved_ == Unsaved::change) && !is_blank(); }
+  server::Fullness fullness() const { return requests_.fullness(); }
   WallMs last_expiry() const { return requests_.last_expiry(); }
 
  private:

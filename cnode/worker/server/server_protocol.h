@@ -49,6 +49,16 @@ inline constexpr Duration kSlowCallback = std::chrono::milliseconds(100);
 // The store takes 1 MiB, which includes the other fields of the record.
 inline constexpr std::size_t kMaxStateBytes = (1U << 20) - 64;
 
+// How close one kind of a server's rows is to its limit.
+struct Fullness {
+  const char* what = "replies";
+  std::size_t percent = 0;
+
+  // The member decides when to warn. Below this, a report would only cost time.
+  bool is_notable() const { return percent >= 50; }
+  Fullness or_fuller(Fullness other) const { return other.percent > percent ? other : *this; }
+};
+
 // {'$request', Key, Expires, KeepUntil, MustSave, Request}
 inline bool has_id(const Term& request) {
   return request.is_tagged("$request", 6) && request[2].is_int64() && request[3].is_int64();

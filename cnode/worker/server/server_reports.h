@@ -48,11 +48,13 @@ struct FailDeferred {
 struct RowsEdited {
   Term edits;
   bool has_rows;
+  server::Fullness fullness = {};
 };
 // Delivered messages have left the table, which can wait for the next write.
 struct RowsErased {
   Term edits;
   bool has_rows;
+  server::Fullness fullness = {};
 };
 // A handler has crashed after calling other servers, so there is no Step that says so.
 struct InnerCallsMade {

@@ -298,6 +298,7 @@ Term resources_term(const SupervisionState& state, const SystemResources& system
   add("ports", vm.ports);
   add("descriptors", system.descriptors);
   add("disk_bytes", system.disk_bytes);
+  add("memory_bytes", system.memory_bytes);
   return Term::map(std::move(resources));
 }
 

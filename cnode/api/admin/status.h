@@ -46,8 +46,8 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 // placement/stats. `known` counts no server that is active on another member.
 Term status_term(ProcessContext&, const SupervisionState&);
 
-// Returns #{processes | atoms | ports | descriptors | disk_bytes => #{used, limit}}, without those
-// that the node does not have.
+// Returns #{processes | atoms | ports | descriptors | disk_bytes | memory_bytes => #{used, limit}},
+// without those that the node does not have.
 Term resources_term(const SupervisionState&, const SystemResources&);
 
 std::vector<UnwrittenFile> unwritten_maps(const SupervisionState&);

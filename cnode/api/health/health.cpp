@@ -13,6 +13,8 @@
 namespace supervisorring {
 namespace {
 
+constexpr std::int64_t kMiB = 1 << 20, kWarningPercent = 80;
+
 // A part of a status. Whatever is missing reads as empty, 0 or false.
 struct StatusPart {
   Term term;
@@ -58,6 +60,7 @@ class HealthAssessment {
     check_disk();
     check_admission();
     check_disk_space();
+    check_memory();
     check_tables();
     check_clock();
     check_members();
@@ -100,6 +103,7 @@ class HealthAssessment {
   void check_disk();
   void check_admission();
   void check_disk_space();
+  void check_memory();
   void check_tables();
   void check_clock();
   void check_members();
@@ -142,7 +146,7 @@ void HealthAssessment::check_disk() {
 
 // A tenth of a large disk is still plenty, and two gigabytes may be all of a small one.
 void HealthAssessment::check_disk_space() {
-  constexpr std::int64_t kMiB = 1 << 20, kAmpleBytes = 2'048 * kMiB;
+  constexpr std::int64_t kAmpleBytes = 2'048 * kMiB;
   const StatusPart disk = status_["resources"]["disk_bytes"];
   const std::int64_t size = disk["limit"].number(), left = size - disk["used"].number();
   if (left >= std::min(size / 10, kAmpleBytes)) return;
@@ -155,9 +159,17 @@ void HealthAssessment::check_disk_space() {
                std::to_string(size / kMiB) + " MiB left; free some space or enlarge it");
 }
 
+void HealthAssessment::check_memory() {
+  const StatusPart memory = status_["resources"]["memory_bytes"];
+  const std::int64_t used = memory["used"].number() / kMiB, limit = memory["limit"].number() / kMiB;
+  if (limit == 0 || 100 * used < kWarningPercent * limit) return;
+  degraded("low_memory", node_ + " is running out of memory",
+           "its container uses " + std::to_string(used) + " of " + std::to_string(limit) +
+               " MiB; set max_active, lower passivate_after, add members, or raise the limit");
+}
+
 void HealthAssessment::check_tables() {
   const auto check = [this](const std::string& resource, const char* cause, const char* remedy) {
-    constexpr std::int64_t kWarningPercent = 80;
     const StatusPart usage = status_["resources"][resource];
     const std::int64_t used = usage["used"].number(), limit = usage["limit"].number();
     if (limit == 0 || 100 * used < kWarningPercent * limit) return;

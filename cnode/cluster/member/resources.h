@@ -29,7 +29,8 @@ struct VmResources {
 
 struct SystemResources {
   ResourceUsage descriptors;
-  ResourceUsage disk_bytes;  // of the file system that has the data directory
+  ResourceUsage disk_bytes;         // of the file system that has the data directory
+  ResourceUsage memory_bytes = {};  // of the container
 };
 // It must not block.
 using ReadSystemResources = std::function<SystemResources()>;

@@ -31,7 +31,8 @@ void ResourceSampler::start(std::string directory, std::vector<pid_t> processes)
                processes = std::move(processes)] {
     std::condition_variable_any pause;
     while (!stop.stop_requested()) {
-      SystemResources sample{.disk_bytes = disk_bytes_of(directory)};
+      SystemResources sample{.disk_bytes = disk_bytes_of(directory),
+                             .memory_bytes = os::container_memory()};
       for (const pid_t process : processes)
         sample.descriptors = fuller_of(sample.descriptors, os::descriptors_of(process));
       std::unique_lock lock(latest->mutex);

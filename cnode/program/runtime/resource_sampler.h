@@ -1,4 +1,4 @@
-// ResourceSampler: measures the descriptors and the disk space of a node every two seconds.
+// ResourceSampler: measures the descriptors, disk space and memory of a node every two seconds.
 //
 // It has a thread, since a file system may hang and a BEAM may have a million descriptors to count.
 #pragma once

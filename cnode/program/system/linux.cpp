@@ -30,7 +30,7 @@ namespace {
 // Returns the start of the file. A std::ifstream would be inherited, and follow the locale.
 std::string read_proc_file(const std::string& path) {
   const FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  std::array<char, 512> text{};
+  std::array<char, 4096> text{};
   const ssize_t size = file ? ::read(file.get(), text.data(), text.size()) : 0;
   return {text.data(), size > 0 ? static_cast<std::size_t>(size) : 0};
 }
@@ -41,6 +41,38 @@ bool is_thread_blocked(SystemThread thread) {
       read_proc_file("/proc/self/task/" + std::to_string(static_cast<int>(thread)) + "/stat");
   const std::size_t name_end = stat.rfind(") ");
   return name_end != std::string::npos && stat[name_end + 2] != 'R';
+}
+
+// Returns the rest of the line after the key, or nullopt.
+std::optional<std::string> line_after(const std::string& text, const std::string& key) {
+  const std::size_t found = text.find(key);
+  if (found == std::string::npos) return std::nullopt;
+  const std::size_t begin = found + key.size();
+  return text.substr(begin, text.find('\n', begin) - begin);
+}
+
+// The two versions of cgroups differ only in these names.
+struct CgroupFiles {
+  const char *controller, *limit, *usage, *stat_prefix;
+};
+constexpr std::array kCgroupVersions{
+    CgroupFiles{"", "/memory.max", "/memory.current", "\n"},
+    CgroupFiles{"memory", "/memory.limit_in_bytes", "/memory.usage_in_bytes", "\ntotal_"}};
+
+ResourceUsage memory_of_cgroup(const std::string& folder, const CgroupFiles& files) {
+  const auto number = [](const std::string& text) -> std::uint64_t {
+    return std::strtoull(text.c_str(), nullptr, 10);
+  };
+
+  // Without a limit, version 2 has "max" and version 1 nearly the largest number.
+  const std::uint64_t limit = number(read_proc_file(folder + files.limit));
+  if (limit == 0 || limit > INT64_MAX / 2) return {};
+
+  std::uint64_t used = number(read_proc_file(folder + files.usage));
+  const std::string stat = read_proc_file(folder + "/memory.stat");
+  for (const std::string cache : {"active_file ", "inactive_file ", "slab_reclaimable "})
+    used -= std::min(used, number(line_after(stat, files.stat_prefix + cache).value_or("")));
+  return {used, limit};
 }
 
 }  // namespace
@@ -93,6 +125,21 @@ ResourceUsage descriptors_of(pid_t process) {
     ++usage.used;
   if (error == std::errc::too_many_files_open) usage.used = usage.limit;
   return usage;
+}
+
+// A container may see its own group as the root, whatever path /proc gives for it.
+ResourceUsage container_memory(const std::string& root) {
+  const std::string groups = read_proc_file(root + "/proc/self/cgroup");
+  ResourceUsage fullest;
+  for (const CgroupFiles& files : kCgroupVersions) {
+    const std::string mount = root + "/sys/fs/cgroup/" + files.controller;
+    std::string group = line_after(groups, std::string(":") + files.controller + ":").value_or("");
+    for (;; group.resize(group.rfind('/'))) {
+      fullest = fuller_of(fullest, memory_of_cgroup(mount + group, files));
+      if (!group.starts_with('/')) break;
+    }
+  }
+  return fullest;
 }
 
 std::int64_t resident_bytes() {

@@ -46,6 +46,7 @@ std::optional<std::string> file_identity(const std::string& path) {
 }
 
 std::string network_namespace_id() { return {}; }
+ResourceUsage container_memory(const std::string& /*root*/) { return {}; }
 ResourceUsage descriptors_of(pid_t /*process*/) { return {}; }
 std::int64_t resident_bytes() { return 0; }
 bool is_statically_linked() { return false; }

@@ -37,6 +37,9 @@ std::optional<std::string> file_identity(const std::string& path);
 // Identifies the host and network namespace that share abstract socket addresses.
 std::string network_namespace_id();
 ResourceUsage descriptors_of(pid_t process);
+// Returns the memory of the enclosing cgroup that is closest to its limit, without the page cache,
+// which the kernel gives back. A test passes a folder that has its own proc and sys.
+ResourceUsage container_memory(const std::string& root = "");
 std::int64_t resident_bytes();
 bool is_statically_linked();
 ThreadProbe thread_probe();

@@ -66,6 +66,8 @@ TEST(Health, WarnsBeforeAResourceRunsOut) {
   expect_verdict(HealthLevel::ok, "", usage("disk_bytes", 97 * kGiB, 100 * kGiB));
   expect_verdict(HealthLevel::degraded, "low_disk_space",
                  usage("disk_bytes", 99 * kGiB, 100 * kGiB));
+  expect_verdict(HealthLevel::ok, "", usage("memory_bytes", 79 * kGiB, 100 * kGiB));
+  expect_verdict(HealthLevel::degraded, "low_memory", usage("memory_bytes", 4 * kGiB, 5 * kGiB));
   const Health full = assess_health(healthy_status_with(usage("disk_bytes", kGiB, kGiB)));
   EXPECT_EQ(full.problems.at(0).headline, "The disk of a@h takes no writes.");
 }

@@ -1,0 +1,48 @@
+#include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <fstream>
+
+#include "program/system/system.h"
+
+#ifdef SR_LINUX
+namespace supervisorring {
+namespace {
+
+class ContainerMemory : public ::testing::Test {
+ protected:
+  void TearDown() override { std::filesystem::remove_all(root); }
+  void write(const std::string& path, const std::string& text) const {
+    std::filesystem::create_directories((root / path).parent_path());
+    std::ofstream(root / path) << text;
+  }
+
+  const std::filesystem::path root = ::testing::TempDir() + "cgroup-" + std::to_string(::getpid());
+};
+
+TEST_F(ContainerMemory, TheLimitOfAnEnclosingGroupCountsWithoutThePageCache) {
+  write("proc/self/cgroup", "0::/pod/app\n");
+  write("sys/fs/cgroup/pod/app/memory.max", "max\n");
+  EXPECT_EQ(os::container_memory(root).limit, 0U);
+
+  write("sys/fs/cgroup/pod/memory.max", "1000\n");
+  write("sys/fs/cgroup/pod/memory.current", "990\n");
+  write("sys/fs/cgroup/pod/memory.stat", "anon 600\ninactive_file 300\nactive_file 90\n");
+  EXPECT_EQ(os::container_memory(root).left(), 400U);
+}
+
+TEST_F(ContainerMemory, AContainerOfVersion1SeesItsGroupAsTheRoot) {
+  write("proc/self/cgroup", "5:cpu:/docker/1f\n4:memory:/docker/1f\n");
+  write("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
+  EXPECT_EQ(os::container_memory(root).limit, 0U);
+
+  write("sys/fs/cgroup/memory/memory.limit_in_bytes", "1000\n");
+  write("sys/fs/cgroup/memory/memory.usage_in_bytes", "900\n");
+  write("sys/fs/cgroup/memory/memory.stat", "rss 1\nactive_file 7\ntotal_active_file 100\n");
+  EXPECT_EQ(os::container_memory(root).left(), 200U);
+}
+
+}  // namespace
+}  // namespace supervisorring
+#endif

@@ -84,28 +84,45 @@ void open_snapshot(ProcessContext& context, BackupSteps& steps, bool may_be_stal
   open(Store::Reads::committed, "consistent");
 }
 
+BackupSteps::Done when_taken(const char* otherwise, const RpcDone& done) {
+  return [otherwise, done](ProcessContext&, const Term& missing) {
+    done(missing.is_nil() ? atom("ok") : try_again(to_text(missing) + otherwise));
+  };
+}
+
+void begin_restore(ProcessContext& context, BackupSteps& steps, const RpcDone& done) {
+  steps.parts().pause.begin_restore(
+      context, [&steps, done](ProcessContext& in, const StoreResult& set) {
+        if (set) steps.ask_all(in, BackupStep::pause, 0, when_taken(" does not answer", done));
+        else done(try_again("the store answers " + to_text(set.reason())));
+      });
+}
+
+// The step comes first, since it would abandon the deliveries that the end of the pause lets begin.
+void end_restore(ProcessContext& context, BackupSteps& steps, const RpcDone& done) {
+  DeliveryPause& pause = steps.parts().pause;
+  if (!pause.is_set())
+    return done(not_done("ringnode resume or another restore has ended the pause meanwhile"));
+
+  steps.ask_all(context, BackupStep::resume, 0, [&pause, done](ProcessContext& in, const Term&) {
+    pause.end_restore(in, answer_as_term(to_operator(done)));
+  });
+}
+
 void take_restore_step(ProcessContext& context, BackupSteps& steps, const Term& name,
                        const RpcDone& done) {
   const auto ask = [&](BackupStep step, std::int64_t argument, const char* otherwise) {
-    steps.ask_all(context, step, argument,
-                  [&steps, step, otherwise, done](ProcessContext& in, const Term& missing) {
-                    // A member that misses `resume` goes on by itself.
-                    if (!missing.is_nil() && step != BackupStep::resume)
-                      return done(try_again(to_text(missing) + otherwise));
-                    if (step == BackupStep::pause) steps.note_restoring(in.time().now);
-                    done(atom("ok"));
-                  });
+    steps.ask_all(context, step, argument, when_taken(otherwise, done));
   };
   if (name.is_atom("view")) return done(ok_answer(to_term(steps.parts().views.promised())));
-  if (name.is_atom("pause")) return ask(BackupStep::pause, 0, " does not answer");
+  if (name.is_atom("pause")) return begin_restore(context, steps, done);
   if (name.is_atom("start")) return ask(BackupStep::start, 0, " is still starting children");
   if (name.is_atom("quiet"))
     return ask(BackupStep::quiet, 0, " is still handling a timer or message");
   if (name.is_tagged("settle", 2) && name[1].is_int64())
     return ask(BackupStep::settle, name[1].to_int64(), " may still run children with old states");
-  if (!name.is_atom("resume")) return done(RpcError{atom("error"), atom("badarg")});
-  if (steps.is_restoring()) return ask(BackupStep::resume, 0, "");
-  done(not_done("the node has restarted, or another restore has begun"));
+  if (name.is_atom("resume")) return end_restore(context, steps, done);
+  done(RpcError{atom("error"), atom("badarg")});
 }
 
 // The epoch at the end is also above those that the members may be giving out in their views.
@@ -163,7 +180,7 @@ void import_records(ProcessContext& context, BackupSteps& steps, const Term& ter
     if (!record) return done(not_done(record.error()));
     records.push_back(std::move(record).value());
   }
-  PageImport page{std::move(records), Store::Overwrite{overwrite}, done, steps.is_restoring()};
+  PageImport page{std::move(records), Store::Overwrite{overwrite}, done, parts.pause.is_set()};
   import_rest(context, parts, std::make_shared<PageImport>(std::move(page)));
 }
 
@@ -187,11 +204,6 @@ void change_pause(ProcessContext& context, const BackupParts& parts, const Term&
   else done(RpcError{atom("error"), atom("badarg")});
 }
 
-bool advances_restore(const Term& request) {
-  return request.is_tagged("import", 3) || request.is_tagged("export", 2) ||
-         request.is_tagged("erase", 2);
-}
-
 void read_state(ProcessContext& context, const BackupParts& parts, const Term& request,
                 const RpcDone& done) {
   const StoreProxy proxy{parts.supervisors, parts.views, parts.stores};
@@ -210,7 +222,6 @@ Term remove_by_force(ProcessContext& context, const BackupParts& parts, const Te
 void serve_store_request(ProcessContext& context, BackupSteps& steps, const Term& request,
                          const RpcDone& done) {
   const BackupParts& parts = steps.parts();
-  if (steps.is_restoring() && advances_restore(request)) steps.note_restoring(context.time().now);
   if (request.is_tagged("snapshot", 2))
     return open_snapshot(context, steps, request[1].is_atom("true"), done);
   if (request.is_tagged("restore", 2)) return take_restore_step(context, steps, request[1], done);

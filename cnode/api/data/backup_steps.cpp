@@ -17,7 +17,6 @@ constexpr std::array kBackupStepNames{"ping",   "hold",   "release", "pause", "s
                                       "resume", "settle", "start",   "quiet"};
 constexpr Duration kBackupStepTimeout = std::chrono::seconds(3);
 constexpr Duration kDeliveryPauseLasts = std::chrono::seconds(20);
-constexpr Duration kRestoreIsStalled = std::chrono::seconds(40);
 
 bool has_stale_instance(const SupervisorState& sup) {
   using State = Supervisor::ChildState;
@@ -73,16 +72,15 @@ void BackupSteps::take(ProcessContext& context, Step step, std::int64_t argument
   const auto check_settled = [=, this](ProcessContext& in) {
     reply(in, has_settled(ViewNumber{argument}));
   };
-  // A restore takes over from one that was interrupted.
-  if (step == Step::pause || step == Step::resume) restore_progress_.reset();
+  if (step == Step::pause || step == Step::resume) parts_.dispatcher.abandon_deliveries(context);
   if (step == Step::resume && on_restored_) on_restored_(context);
   switch (step) {
     case Step::ping: break;
     case Step::hold: holds_[argument] = now + kLongestHold; break;
     case Step::release: holds_.erase(argument); break;
     case Step::pause:
-    case Step::stay_paused: paused_until_ = now + kDeliveryPauseLasts; break;
-    case Step::resume: paused_until_ = {}; break;
+    case Step::stay_paused: parts_.pause.expect_until(now + kDeliveryPauseLasts); break;
+    case Step::resume: parts_.pause.expect_until({}); break;
     case Step::settle:
       if (!parts_.stores.database) return check_settled(context);
       return parts_.stores.database->catch_up(context, check_settled);
@@ -98,7 +96,6 @@ void BackupSteps::enforce(ProcessContext& context) {
   const Instant now = context.time().now;
   std::erase_if(holds_, [now](const auto& each) { return each.second <= now; });
   parts_.stores.records.hold_answers(context, !holds_.empty());
-  parts_.dispatcher.set_paused(context, is_restoring() || now < paused_until_);
 }
 
 bool BackupSteps::has_settled(ViewNumber after) const {
@@ -120,10 +117,9 @@ bool BackupSteps::has_started() const {
 
 // ---- inputs ----------------------------------------------------------------------------------
 
-Result<bool> BackupSteps::on_hello(ProcessContext& context, const Term& node,
+Result<bool> BackupSteps::on_hello(ProcessContext& /*context*/, const Term& node,
                                    const Term& /*entries*/) {
   connected_.insert(node);
-  if (is_restoring()) send_step(context, node, 0, Step::stay_paused, 0);
   return true;
 }
 
@@ -152,14 +148,6 @@ void BackupSteps::tick(ProcessContext& context) {
   for (const auto& [number, round] : rounds_)
     if (round.until <= now) late.emplace_back(number, *round.awaited.begin());
   for (const auto& [number, node] : late) answered(context, number, node, false);
-  if (!restore_progress_) return;
-  for (const Term& node : connected_)
-    if (parts_.ring.is_up(node)) send_step(context, node, 0, Step::stay_paused, 0);
-  if (now - *restore_progress_ < kRestoreIsStalled) return;
-  restore_progress_ = now;
-  context.log(LogLevel::error,
-              "a restore is incomplete, so no member delivers timers or messages. Run ringnode "
-              "restore again, or restart this node to go on with what has been restored");
 }
 
 }  // namespace supervisorring

@@ -22,10 +22,10 @@ class BackupSteps final : public PeerTopic {
  public:
   enum class Step : std::uint8_t {
     ping,
-    hold,     // Acknowledge no write. The argument names the hold.
-    release,  // The argument is the same.
-    pause,    // Deliver no timers and messages.
-    stay_paused,
+    hold,         // Acknowledge no write. The argument names the hold.
+    release,      // The argument is the same.
+    pause,        // Abandon the deliveries, since a restore has set the pause.
+    stay_paused,  // Release 0.6 repeats this instead of setting the pause.
     resume,
     settle,  // Is a view after the argument active, and has every stale instance ended?
     start,   // Have all children been started?
@@ -39,13 +39,7 @@ class BackupSteps final : public PeerTopic {
 
   // Waits for the members of the view.
   void ask_all(ProcessContext&, Step, std::int64_t argument, Done);
-  // Nobody waits for the answer to round 0.
-  static void send_step(ProcessContext&, const Term& node, std::int64_t round, Step,
-                        std::int64_t argument);
 
-  // This member keeps all others paused from the first call until the step `resume`.
-  void note_restoring(Instant now) { restore_progress_ = now; }
-  bool is_restoring() const { return restore_progress_.has_value(); }
   // The hook runs at the end of a restore through any member.
   void on_restored(ProcessWork hook) { on_restored_ = std::move(hook); }
 
@@ -62,6 +56,8 @@ class BackupSteps final : public PeerTopic {
   };
   using Reply = std::function<void(ProcessContext&, bool is_taken)>;
 
+  static void send_step(ProcessContext&, const Term& node, std::int64_t round, Step,
+                        std::int64_t argument);
   void answered(ProcessContext&, std::int64_t round, const Term& node, bool is_taken);
   void take(ProcessContext&, Step, std::int64_t argument, const Reply&);
   void enforce(ProcessContext&);
@@ -72,8 +68,6 @@ class BackupSteps final : public PeerTopic {
   NodeSet connected_;
   std::map<std::int64_t, Round> rounds_;
   std::map<std::int64_t, Instant> holds_;
-  Instant paused_until_{};
-  std::optional<Instant> restore_progress_;
   ProcessWork on_restored_;
 };
 

@@ -18,13 +18,40 @@ bool DeliveryPause::bars_deliveries(Instant now) const {
   return is_set() || !specs_.is_complete() || now < expected_until_;
 }
 
+void DeliveryPause::write(ProcessContext& context, const Term& name, const StoreAnswer& then) {
+  records_.write(context, name, tuple(integer(kPauseRecordVersion), atom("paused")), then);
+}
+
+// Erases the record of the restore after a successful step.
+StoreAnswer DeliveryPause::disowning(StoreAnswer then) {
+  return [this, then = std::move(then)](ProcessContext& in, const StoreResult& result) {
+    if (result) records_.erase(in, restore_name_, then);
+    else then(in, result);
+  };
+}
+
 void DeliveryPause::set(ProcessContext& context, const StoreAnswer& then) {
-  records_.write(context, name_, tuple(integer(kPauseRecordVersion), atom("paused")), then);
+  write(context, name_, disowning(then));
 }
 
 void DeliveryPause::clear(ProcessContext& context, const StoreAnswer& then) {
   if (!specs_.is_complete()) return then(context, StoreError::store_unavailable);
-  records_.erase(context, name_, then);
+  records_.erase(context, name_, disowning(then));
+}
+
+void DeliveryPause::begin_restore(ProcessContext& context, const StoreAnswer& then) {
+  if (!specs_.is_complete()) return then(context, StoreError::store_unavailable);
+  if (is_set()) return then(context, StoreResult::ok());
+
+  write(context, restore_name_, [this, then](ProcessContext& in, const StoreResult& result) {
+    if (result) write(in, name_, then);
+    else then(in, result);
+  });
+}
+
+void DeliveryPause::end_restore(ProcessContext& context, const StoreAnswer& then) {
+  if (is_of_restore()) clear(context, then);
+  else then(context, StoreResult::ok());
 }
 
 std::optional<Term::Pair> DeliveryPause::entry() const {
@@ -41,8 +68,10 @@ Result<bool> DeliveryPause::on_hello(ProcessContext& context, const Term& /*node
 
 void DeliveryPause::tick(ProcessContext& context) {
   if (std::exchange(was_set_, is_set()) != is_set())
-    context.log(LogLevel::notice, was_set_ ? "timers and messages are paused until ringnode resume"
-                                           : "timers and messages are resumed");
+    context.log(LogLevel::notice, is_of_restore() ? "timers and messages are paused for a restore"
+                                  : was_set_
+                                      ? "timers and messages are paused until ringnode resume"
+                                      : "timers and messages are resumed");
   if (was_set_) expected_until_ = {};
 }
 

@@ -252,8 +252,12 @@ void HealthAssessment::check_members() {
 
 void HealthAssessment::check_data() {
   if (status_["paused"].is()) {
-    degraded("paused", "Timers and messages are paused",
-             "no timer fires and no saved message is delivered until you resume them");
+    degraded(
+        "paused", "Timers and messages are paused",
+        status_["restoring"].is()
+            ? "a restore is running or was interrupted, so no timer fires and no saved message is "
+              "delivered; run it again, or resume them to go on with what it has restored"
+            : "no timer fires and no saved message is delivered until you resume them");
     suggest("resume");
   }
   if (const std::string loss = status_["lost_writes"].text(); !loss.empty())

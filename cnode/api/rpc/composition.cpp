@@ -317,6 +317,7 @@ Term Composition::Impl::status(ProcessContext& context) const {
   if (const Term data = unowned->status(context.time().now); !data.is_nil())
     fields.emplace_back(atom("unowned"), data);
   if (pause->is_set()) fields.emplace_back(atom("paused"), atom("true"));
+  if (pause->is_of_restore()) fields.emplace_back(atom("restoring"), atom("true"));
   if (witness && !witness->loss().empty())
     fields.emplace_back(atom("lost_writes"), binary(witness->loss()));
   if (const std::string error = config.http_error(); !error.empty())

@@ -159,19 +159,16 @@ void Dispatcher::await_restore(ProcessContext& context) {
   scanner_.rewind();
 }
 
-void Dispatcher::set_paused(ProcessContext& context, bool is_paused) {
-  if (std::exchange(is_paused_, is_paused) == is_paused) return;
+void Dispatcher::abandon_deliveries(ProcessContext& context) {
   ++pauses_;
+  audit_.rows_arrived(context.time().now);
   senders_.clear();
   access_.forget_pids();
   scanner_.rewind();
   while (!wakeups_.empty()) end_wakeup(context, WakeupPtr(wakeups_.begin()->second), Retry::yes);
 }
 
-bool Dispatcher::can_work() const {
-  if (is_paused_) return false;
-  return views_.view() != nullptr && !peers_.ring.minority();
-}
+bool Dispatcher::can_work() const { return views_.view() != nullptr && !peers_.ring.minority(); }
 
 // A wakeup may be waiting for a member that has failed, so it begins again with new owners.
 void Dispatcher::follow_placements(ProcessContext& context) {

@@ -41,8 +41,8 @@ class Dispatcher final : public PeerTopic {
   // A page of a backup is about to be restored. A message that it brings could create a target that
   // a later page has, so no member reads the index until the pages have stopped coming.
   void restoring(ProcessContext&, std::span<const BackupRecord>);
-  // A restore pauses all deliveries. Those under way are abandoned, since they carry old states.
-  void set_paused(ProcessContext&, bool is_paused);
+  // A restore begins or ends. The deliveries that are under way carry old states.
+  void abandon_deliveries(ProcessContext&);
   // No delivery begins while the function returns true. Those under way go on.
   void set_bar(std::function<bool(Instant)> is_barred) { is_barred_ = std::move(is_barred); }
   bool has_deliveries() const;
@@ -135,7 +135,6 @@ class Dispatcher final : public PeerTopic {
   bool takes_newest_ = false;
   std::optional<Term> pid_;
   bool is_nudged_ = false;
-  bool is_paused_ = false;
   std::function<bool(Instant)> is_barred_ = [](Instant) { return false; };
   std::uint64_t pauses_ = 0;
   std::optional<std::pair<Instant, Term>> timer_;

@@ -17,7 +17,8 @@ suite() -> [{timetrap, {seconds, 120}}].
 
 all() ->
     [under_quorum, under_keep_all, with_postgres, the_move_to_postgres_fires_no_timer_twice,
-     a_member_of_the_last_release_pauses_too, a_stored_pause_opens].
+     a_member_of_the_last_release_pauses_too, a_stored_pause_opens,
+     the_stored_pause_of_a_restore_opens].
 
 init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
@@ -161,12 +162,16 @@ pause_beside(Release) ->
     ?assert(has(ring_cluster:status(node_name("x")), "PAUSED: ")),
     ?assertMatch({0, _}, ringnode("restore --overwrite ring.backup")).
 
-a_stored_pause_opens(_Config) ->
+a_stored_pause_opens(_Config) -> opens("pause-1/children.db", "PAUSED: ").
+
+the_stored_pause_of_a_restore_opens(_Config) -> opens("pause-1/of-restore.db", "PAUSED: a restore").
+
+opens(Fixture, Status) ->
     File = filename:join(ring_cluster:data_dir("a"), "children.db"),
     ok = filelib:ensure_dir(File),
-    {ok, _} = file:copy(store_kit:fixture("pause-1/children.db"), File),
+    {ok, _} = file:copy(store_kit:fixture(Fixture), File),
     [#{node := Node}] = dropin_kit:members(["a"]),
-    ?assert(has(ring_cluster:status(Node), "PAUSED: ")).
+    ?assert(has(ring_cluster:status(Node), Status)).
 
 %% The BEAMs have no class, but a module of its name.
 ring(Env, Config) ->

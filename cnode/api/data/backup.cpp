@@ -21,6 +21,8 @@ TermAnswer to_operator(const RpcDone& done) {
 }
 
 using BackupStep = BackupSteps::Step;
+// Release 0.6 expects a number.
+const Term kNoArgument = integer(0);
 
 Term try_again(const std::string& why) { return tuple(atom("wait"), Term::binary(why)); }
 
@@ -32,7 +34,7 @@ Term snapshot_answer(const StoreResult& opened, const char* kind) {
 
 // While no member acknowledges a write, a barrier brings all on which any other can depend.
 void open_while_held(ProcessContext& context, BackupSteps& steps, const RpcDone& done) {
-  const auto hold = static_cast<std::int64_t>(context.random() >> 8);
+  const Term hold = Term::unsigned_integer(context.random() >> 8);
   const ViewDriver& views = steps.parts().views;
   const auto finish = [&steps, hold, done](ProcessContext& in, const Term& answer) {
     steps.ask_all(in, BackupStep::release, hold, [](ProcessContext&, const Term&) {});
@@ -59,7 +61,7 @@ void rehearse_hold(ProcessContext& context, BackupSteps& steps, const RpcDone& d
     if (result && in.time().now - began < kLongestHold) open_while_held(in, steps, done);
     else done(try_again("the node lags behind, or another member is slow"));
   };
-  steps.ask_all(context, BackupStep::ping, 0,
+  steps.ask_all(context, BackupStep::ping, kNoArgument,
                 [&steps, done, caught_up](ProcessContext& in, const Term& missing) {
                   if (missing.is_nil()) steps.parts().stores.records.after_barrier(in, caught_up);
                   else done(try_again(to_text(missing) + " does not answer"));
@@ -93,7 +95,8 @@ BackupSteps::Done when_taken(const char* otherwise, const RpcDone& done) {
 void begin_restore(ProcessContext& context, BackupSteps& steps, const RpcDone& done) {
   steps.parts().pause.begin_restore(
       context, [&steps, done](ProcessContext& in, const StoreResult& set) {
-        if (set) steps.ask_all(in, BackupStep::pause, 0, when_taken(" does not answer", done));
+        if (set)
+          steps.ask_all(in, BackupStep::pause, kNoArgument, when_taken(" does not answer", done));
         else done(try_again("the store answers " + to_text(set.reason())));
       });
 }
@@ -104,23 +107,27 @@ void end_restore(ProcessContext& context, BackupSteps& steps, const RpcDone& don
   if (!pause.is_set())
     return done(not_done("ringnode resume or another restore has ended the pause meanwhile"));
 
-  steps.ask_all(context, BackupStep::resume, 0, [&pause, done](ProcessContext& in, const Term&) {
-    pause.end_restore(in, answer_as_term(to_operator(done)));
-  });
+  steps.ask_all(context, BackupStep::resume, kNoArgument,
+                [&pause, done](ProcessContext& in, const Term&) {
+                  pause.end_restore(in, answer_as_term(to_operator(done)));
+                });
 }
 
 void take_restore_step(ProcessContext& context, BackupSteps& steps, const Term& name,
                        const RpcDone& done) {
-  const auto ask = [&](BackupStep step, std::int64_t argument, const char* otherwise) {
+  const auto ask = [&](BackupStep step, const Term& argument, const char* otherwise) {
     steps.ask_all(context, step, argument, when_taken(otherwise, done));
   };
   if (name.is_atom("view")) return done(ok_answer(to_term(steps.parts().views.promised())));
   if (name.is_atom("pause")) return begin_restore(context, steps, done);
-  if (name.is_atom("start")) return ask(BackupStep::start, 0, " is still starting children");
+  if (name.is_atom("start"))
+    return ask(BackupStep::start, kNoArgument, " is still starting children");
   if (name.is_atom("quiet"))
-    return ask(BackupStep::quiet, 0, " is still handling a timer or message");
+    return ask(BackupStep::quiet, kNoArgument, " is still handling a timer or message");
   if (name.is_tagged("settle", 2) && name[1].is_int64())
-    return ask(BackupStep::settle, name[1].to_int64(), " may still run children with old states");
+    return ask(BackupStep::settle, name[1], " may still run children with old states");
+  if (name.is_tagged("stop_servers", 2))
+    return ask(BackupStep::stop_servers, name[1], " does not answer");
   if (name.is_atom("resume")) return end_restore(context, steps, done);
   done(RpcError{atom("error"), atom("badarg")});
 }

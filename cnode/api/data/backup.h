@@ -5,6 +5,7 @@
 //   {export, keys}                 as `start`, but each state is {state, Key}, also a damaged one
 //   {reserve, Epoch}               ok once all later epochs are above it, and until then `wait`
 //   {restore, pause | resume}      ok once all members have stopped or resumed their deliveries
+//   {restore, {stop_servers, Of}}  ok once they begin to stop. Of is [], [Sup] or [Sup, Id]
 //   {import, [Record], Overwrite}  {ok, Skipped} once the members have acknowledged the others
 //   {erase, [Key]}                 the same. These states are removed, as if by an overwrite
 //   {deliveries, pause | resume}   ok, see api/data/delivery_pause.h

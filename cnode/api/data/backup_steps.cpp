@@ -14,7 +14,8 @@ namespace supervisorring {
 namespace {
 
 constexpr std::array kBackupStepNames{"ping",   "hold",   "release", "pause", "stay_paused",
-                                      "resume", "settle", "start",   "quiet"};
+                                      "resume", "settle", "start",   "quiet", "stop_servers"};
+constexpr const char* kStopsServersEntry = "stops_servers";
 constexpr Duration kBackupStepTimeout = std::chrono::seconds(3);
 constexpr Duration kDeliveryPauseLasts = std::chrono::seconds(20);
 
@@ -34,13 +35,14 @@ bool has_stale_instance(const SupervisorState& sup) {
 
 // ---- asking ----------------------------------------------------------------------------------
 
-void BackupSteps::ask_all(ProcessContext& context, Step step, std::int64_t argument, Done then) {
+void BackupSteps::ask_all(ProcessContext& context, Step step, const Term& argument, Done then) {
   const Term self = parts_.ring.self();
   NodeSet awaited = parts_.views.view() ? parts_.views.view()->nodes() : NodeSet{};
   awaited.insert(self);
   const auto round = static_cast<std::int64_t>(context.random() >> 8) | 1;
-  for (const Term& node : connected_) {
-    if (awaited.contains(node) || parts_.ring.is_up(node))
+  for (const auto& [node, stops_servers] : connected_) {
+    if (step == Step::stop_servers && !stops_servers) awaited.erase(node);
+    else if (awaited.contains(node) || parts_.ring.is_up(node))
       send_step(context, node, round, step, argument);
   }
   rounds_[round] = {std::move(awaited), context.time().now + kBackupStepTimeout, std::move(then)};
@@ -50,10 +52,9 @@ void BackupSteps::ask_all(ProcessContext& context, Step step, std::int64_t argum
 }
 
 void BackupSteps::send_step(ProcessContext& context, const Term& node, std::int64_t round,
-                            Step step, std::int64_t argument) {
+                            Step step, const Term& argument) {
   const Term name = atom(kBackupStepNames.at(static_cast<std::size_t>(step)));
-  send_peer_note(context, node,
-                 tuple(atom("backup_step"), integer(round), name, integer(argument)));
+  send_peer_note(context, node, tuple(atom("backup_step"), integer(round), name, argument));
 }
 
 void BackupSteps::answered(ProcessContext& context, std::int64_t round, const Term& node,
@@ -66,21 +67,23 @@ void BackupSteps::answered(ProcessContext& context, std::int64_t round, const Te
 
 // ---- taking a step ---------------------------------------------------------------------------
 
-void BackupSteps::take(ProcessContext& context, Step step, std::int64_t argument,
+void BackupSteps::take(ProcessContext& context, Step step, const Term& argument,
                        const Reply& reply) {
   const Instant now = context.time().now;
+  const std::int64_t number = argument.as_int64().value_or(0);
   const auto check_settled = [=, this](ProcessContext& in) {
-    reply(in, has_settled(ViewNumber{argument}));
+    reply(in, has_settled(ViewNumber{number}));
   };
   if (step == Step::pause || step == Step::resume) parts_.dispatcher.abandon_deliveries(context);
   if (step == Step::resume && on_restored_) on_restored_(context);
   switch (step) {
     case Step::ping: break;
-    case Step::hold: holds_[argument] = now + kLongestHold; break;
-    case Step::release: holds_.erase(argument); break;
+    case Step::hold: holds_[number] = now + kLongestHold; break;
+    case Step::release: holds_.erase(number); break;
     case Step::pause:
     case Step::stay_paused: parts_.pause.expect_until(now + kDeliveryPauseLasts); break;
     case Step::resume: parts_.pause.expect_until({}); break;
+    case Step::stop_servers: stop_servers(context, argument); break;
     case Step::settle:
       if (!parts_.stores.database) return check_settled(context);
       return parts_.stores.database->catch_up(context, check_settled);
@@ -90,6 +93,25 @@ void BackupSteps::take(ProcessContext& context, Step step, std::int64_t argument
   }
   enforce(context);
   reply(context, true);
+}
+
+// The step `settle` waits for their end.
+void BackupSteps::stop_servers(ProcessContext& context, const Term& scope) const {
+  if (!scope.is_proper_list()) return;
+  const auto covers = [scope](std::size_t level, const Term& name) {
+    return scope.size() <= level || scope[level] == name;
+  };
+
+  for (const auto& [name, sup] : parts_.supervisors) {
+    if (!sup->flags.on_demand || !sup->local || !sup->manager || !covers(0, sup->name)) continue;
+    sup->manager_box.put(context, [covers, own = sup.get()](ProcessContext&) {
+      if (!own->local) return;
+      own->local->for_each([&](const Supervisor::View& child) {
+        if (child.spec.is_on_demand() && covers(1, child.spec.id))
+          own->manager->endings().depose(child.spec.id);
+      });
+    });
+  }
 }
 
 void BackupSteps::enforce(ProcessContext& context) {
@@ -117,9 +139,13 @@ bool BackupSteps::has_started() const {
 
 // ---- inputs ----------------------------------------------------------------------------------
 
+std::optional<Term::Pair> BackupSteps::entry() const {
+  return Term::Pair{atom(kStopsServersEntry), Term::boolean(true)};
+}
+
 Result<bool> BackupSteps::on_hello(ProcessContext& /*context*/, const Term& node,
-                                   const Term& /*entries*/) {
-  connected_.insert(node);
+                                   const Term& entries) {
+  connected_[node] = entries.find(kStopsServersEntry) != nullptr;
   return true;
 }
 
@@ -132,9 +158,9 @@ std::optional<Result<bool>> BackupSteps::handle(ProcessContext& context, const T
   if (!body.is_tagged("backup_step", 4)) return std::nullopt;
   const auto* const name = std::ranges::find_if(
       kBackupStepNames, [&](const char* each) { return body[2].is_atom(each); });
-  if (name == kBackupStepNames.end() || !body[3].is_int64())
+  if (name == kBackupStepNames.end())
     return Result<bool>(Error{"expected a step of a backup, got " + to_text(body, 200)});
-  take(context, static_cast<Step>(name - kBackupStepNames.begin()), body[3].to_int64(),
+  take(context, static_cast<Step>(name - kBackupStepNames.begin()), body[3],
        [node, round = body[1]](ProcessContext& in, bool is_taken) {
          send_peer_note(in, node, tuple(atom("backup_step_taken"), round, Term::boolean(is_taken)));
        });

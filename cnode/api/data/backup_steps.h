@@ -27,9 +27,10 @@ class BackupSteps final : public PeerTopic {
     pause,        // Abandon the deliveries, since a restore has set the pause.
     stay_paused,  // Release 0.6 repeats this instead of setting the pause.
     resume,
-    settle,  // Is a view after the argument active, and has every stale instance ended?
-    start,   // Have all children been started?
-    quiet,   // Does the member know the operator's pause, and have its deliveries ended?
+    settle,        // Is a view after the argument active, and has every stale instance ended?
+    start,         // Have all children been started?
+    quiet,         // Does the member know the operator's pause, and have its deliveries ended?
+    stop_servers,  // The argument is [], [Supervisor] or [Supervisor, Id].
   };
   // Gets a member that has not taken the step, or [].
   using Done = std::function<void(ProcessContext&, const Term& missing)>;
@@ -38,11 +39,12 @@ class BackupSteps final : public PeerTopic {
   const BackupParts& parts() const { return parts_; }
 
   // Waits for the members of the view.
-  void ask_all(ProcessContext&, Step, std::int64_t argument, Done);
+  void ask_all(ProcessContext&, Step, const Term& argument, Done);
 
   // The hook runs at the end of a restore through any member.
   void on_restored(ProcessWork hook) { on_restored_ = std::move(hook); }
 
+  std::optional<Term::Pair> entry() const override;
   Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override { connected_.erase(node); }
@@ -57,15 +59,17 @@ class BackupSteps final : public PeerTopic {
   using Reply = std::function<void(ProcessContext&, bool is_taken)>;
 
   static void send_step(ProcessContext&, const Term& node, std::int64_t round, Step,
-                        std::int64_t argument);
+                        const Term& argument);
   void answered(ProcessContext&, std::int64_t round, const Term& node, bool is_taken);
-  void take(ProcessContext&, Step, std::int64_t argument, const Reply&);
+  void take(ProcessContext&, Step, const Term& argument, const Reply&);
+  void stop_servers(ProcessContext&, const Term& scope) const;
   void enforce(ProcessContext&);
   bool has_settled(ViewNumber after) const;
   bool has_started() const;
 
   const BackupParts parts_;
-  NodeSet connected_;
+  // It tells of each connected member whether that knows `stop_servers`, which release 0.6 lacks.
+  std::map<Term, bool, Precedes> connected_;
   std::map<std::int64_t, Round> rounds_;
   std::map<std::int64_t, Instant> holds_;
   ProcessWork on_restored_;

@@ -196,6 +196,13 @@ std::string Restore::count_surplus() {
 
 // The surplus is listed last, since until then an instance with an old state can add to it.
 std::string Restore::change_store() {
+  // A server that has saved nothing yet is in no list, but its handler may be about to save.
+  if (options_.exact) {
+    std::vector<Term> scope = ids_;
+    if (supervisor_) scope.insert(scope.begin(), *supervisor_);
+    store_.stop_servers(Term::list(std::move(scope)));
+  }
+
   const std::size_t skipped = import_records([](const Term&) { return true; });
   store_.restart_stale();
   std::string report = "restored " + std::to_string(wanted_.size() - skipped) + " records";

@@ -41,12 +41,20 @@ Term StoreClient::complete(const Term& request) {
   return answer;
 }
 
-// That release knows neither snapshots nor the steps of a restore.
-bool StoreClient::is_of_0_4() {
-  const auto answer = connection().rpc("supervisorring", "store",
-                                       {tuple(atom("restore"), atom("view"))}, options_.timeout);
+bool StoreClient::knows(const Term& request) {
+  const auto answer = connection().rpc("supervisorring", "store", {request}, options_.timeout);
   if (!answer) throw admin::Refusal{ExitStatus::no_answer, answer.error()};
-  return admin::exit_reason(*answer).is_atom("badarg");
+  return !admin::exit_reason(*answer).is_atom("badarg");
+}
+
+// That release knows neither snapshots nor the steps of a restore.
+bool StoreClient::is_of_0_4() { return !knows(tuple(atom("restore"), atom("view"))); }
+
+void StoreClient::stop_servers(const Term& scope) {
+  const Term request = tuple(atom("restore"), tuple(atom("stop_servers"), scope));
+  if (!knows(request)) return;
+  complete(request);
+  restart_stale();
 }
 
 void StoreClient::tell_progress(const std::string& done, const std::string& total) {

@@ -36,6 +36,8 @@ class StoreClient {
   void reserve_epochs(std::int64_t epoch);
   // Returns when the children whose states were replaced have ended.
   void restart_stale();
+  // Returns when the servers on demand of that scope have ended, unless the node is of release 0.6.
+  void stop_servers(const Term& scope);
   // Returns when no member handles a timer or message any more.
   void pause_deliveries();
   void tell_progress(const std::string& done, const std::string& total);
@@ -44,6 +46,8 @@ class StoreClient {
   using Clock = std::chrono::steady_clock;
   static constexpr std::chrono::seconds kProgressInterval{2};
 
+  // Sends the request, and tells whether the node knows it.
+  bool knows(const Term& request);
   Term ask(const Term& request, std::chrono::milliseconds timeout);
 
   const AdminOptions& options_;

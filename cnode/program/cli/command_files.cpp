@@ -30,8 +30,7 @@ OwnedStream stream_of(int descriptor, const char* mode) {
 }
 
 Result<InputFile> copy_of_pipe(const InputFile& pipe) {
-  const char* const chosen = std::getenv("TMPDIR");
-  const std::string directory = chosen != nullptr && *chosen != '\0' ? chosen : "/tmp";
+  const std::string directory = temporary_directory();
   const std::string failure = "cannot copy " + pipe.name + " to " + directory + " (TMPDIR)";
   std::string path = directory + "/ringnode.XXXXXX";
   OwnedStream copy = stream_of(::mkstemp(path.data()), "w+b");
@@ -92,6 +91,11 @@ void OutputFile::finish() {
   const std::string directory = std::filesystem::absolute(target_).parent_path();
   const FileDescriptor parent(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!parent || ::fsync(parent.get()) != 0) fail();
+}
+
+std::string temporary_directory() {
+  const char* const chosen = std::getenv("TMPDIR");
+  return chosen != nullptr && *chosen != '\0' ? chosen : "/tmp";
 }
 
 Result<InputFile> open_rereadable(const std::string& path) {

@@ -40,6 +40,8 @@ class OutputFile {
   OwnedStream stream_;
 };
 
+std::string temporary_directory();
+
 struct InputFile {
   std::string name;
   OwnedStream stream;

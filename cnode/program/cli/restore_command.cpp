@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <functional>
 #include <ostream>
-#include <span>
-#include <unordered_map>
 #include <unordered_set>
 #include <vector>
 
@@ -13,6 +11,7 @@
 #include "program/cli/backup_commands.h"
 #include "program/cli/backup_file.h"
 #include "program/cli/child_commands.h"
+#include "program/cli/restore_index.h"
 #include "program/cli/store_client.h"
 
 namespace supervisorring {
@@ -34,7 +33,13 @@ Term record_name(const Term& record) {
   throw admin::Refusal{ExitStatus::bad_input, "expected a record, got " + to_text(record, 200)};
 }
 
-Term child_of_record(const Term& name) { return tuple(name[1][0], name[1][1]); }
+Term child_of_record(const Term& name) {
+  return tuple(atom("child"), tuple(name[1][0], name[1][1]));
+}
+
+std::size_t spec_hash_of(const Term& record) {
+  return is_child_record(record) ? std::hash<Term>()(record[3]) : 0;
+}
 
 class Restore {
  public:
@@ -48,21 +53,16 @@ class Restore {
   void run();
 
  private:
-  struct Wanted {
-    std::size_t position = 0;  // A file before version 3 can repeat a record. The last one counts.
-    std::size_t spec_hash = 0;
-  };
   // What the cluster has and the backup lacks. That includes a child with another spec.
   struct Surplus {
-    std::vector<Term> states;
-    std::unordered_set<Term> children;
+    std::int64_t states = 0, children = 0;
   };
 
   bool overwrites() const { return options_.overwrite || options_.exact; }
   bool covers(const Term& name) const;
   // Returns the backup's epoch.
   std::int64_t read_file();
-  void choose_id();
+  void choose_id(const std::unordered_set<Term>& in_file);
   // Returns the number of records that the cluster has skipped.
   std::size_t import_records(const std::function<bool(const Term& name)>& takes);
   Surplus find_surplus();
@@ -76,8 +76,8 @@ class Restore {
   const InputFile file_;
   StoreClient store_;
   std::optional<Term> supervisor_;
-  std::vector<Term> ids_;                    // what the typed id can mean
-  std::unordered_map<Term, Wanted> wanted_;  // by record_name()
+  std::vector<Term> ids_;  // what the typed id can mean
+  RestoreIndex index_;     // by record_name()
   std::size_t records_in_file_ = 0;
 };
 
@@ -89,27 +89,27 @@ bool Restore::covers(const Term& name) const {
 std::int64_t Restore::read_file() {
   if (options_.supervisor) supervisor_ = admin::supervisor_named(*options_.supervisor);
   if (options_.id) ids_ = id_readings(*options_.id);
+  std::unordered_set<Term> ids_in_file;
   BackupReader reader = readable(BackupReader::open(file_));
   while (const auto records = readable(reader.next()))
     for (const Term& record : records->elements()) {
       ++records_in_file_;
-      if (const Term name = record_name(record); covers(name))
-        wanted_[name] = {records_in_file_,
-                         is_child_record(record) ? std::hash<Term>()(record[3]) : 0};
+      const Term name = record_name(record);
+      if (!covers(name)) continue;
+      index_.want(name, {records_in_file_, spec_hash_of(record)});
+      if (options_.id) ids_in_file.insert(name[1][1]);
     }
-  if (options_.supervisor && wanted_.empty())
+  if (options_.supervisor && index_.count_wanted() == 0)
     throw admin::Refusal{ExitStatus::usage, file_.name + " has no " +
                                                 (options_.id ? "id " + *options_.id : "data") +
                                                 " of " + *options_.supervisor};
-  if (options_.id) choose_id();
+  if (options_.id) choose_id(ids_in_file);
   warn_of_backup_kind(file_.name, reader.kind(), errors_);
   return reader.epoch();
 }
 
-void Restore::choose_id() {
-  std::erase_if(ids_, [this](const Term& id) {
-    return std::ranges::none_of(wanted_, [&](const auto& each) { return each.first[1][1] == id; });
-  });
+void Restore::choose_id(const std::unordered_set<Term>& in_file) {
+  std::erase_if(ids_, [&](const Term& id) { return !in_file.contains(id); });
   if (ids_.size() > 1)
     throw admin::Refusal{ExitStatus::usage,
                          "the id is ambiguous: write " + distinct_spellings(ids_)};
@@ -130,8 +130,9 @@ std::size_t Restore::import_records(const std::function<bool(const Term&)>& take
     std::vector<Term> states, children;
     for (const Term& record : records->elements()) {
       ++position;
-      const auto wanted = wanted_.find(record_name(record));
-      if (wanted != wanted_.end() && wanted->second.position == position && takes(wanted->first))
+      const Term name = record_name(record);
+      const auto wanted = index_.wanted(name);
+      if (wanted && wanted->position == position && takes(name))
         (is_child_record(record) ? children : states).push_back(record);
     }
     send(std::move(states));
@@ -148,11 +149,10 @@ Restore::Surplus Restore::find_surplus() {
     for (const Term& record : records.elements()) {
       const Term name = record.is_tagged("state", 2) ? record : record_name(record);
       if (!covers(name) || name[1][0].atom_name().starts_with('$')) continue;
-      const auto wanted = wanted_.find(name);
-      if (!is_child_record(record) && wanted == wanted_.end()) surplus.states.push_back(name[1]);
-      if (is_child_record(record) &&
-          (wanted == wanted_.end() || wanted->second.spec_hash != std::hash<Term>()(record[3])))
-        surplus.children.insert(name[1]);
+      const auto wanted = index_.wanted(name);
+      if (wanted && wanted->spec_hash == spec_hash_of(record)) continue;
+      ++(is_child_record(record) ? surplus.children : surplus.states);
+      if (options_.exact) index_.add_surplus(name);
     }
   });
   return surplus;
@@ -160,33 +160,35 @@ Restore::Surplus Restore::find_surplus() {
 
 // A child takes its states with it, so those that the backup has are imported again.
 std::string Restore::remove_surplus() {
-  Surplus surplus = find_surplus();
-  if (surplus.states.empty() && surplus.children.empty()) return "";
-  const std::string counts = phrase::count(std::ssize(surplus.states), "state", "states") +
-                             " and " +
-                             phrase::count(std::ssize(surplus.children), "child", "children");
-  for (const Term& child : surplus.children)
-    remove_stored_child(store_.connection(), options_.node, child[0], child[1]);
-  std::erase_if(surplus.states,
-                [&](const Term& key) { return surplus.children.contains(tuple(key[0], key[1])); });
-  for (std::span<const Term> rest = surplus.states; !rest.empty();) {
-    const auto keys = rest.first(std::min(rest.size(), kErasedAtOnce));
-    store_.ask(tuple(atom("erase"), Term::list(std::vector<Term>(keys.begin(), keys.end()))));
-    rest = rest.subspan(keys.size());
-  }
-  if (!surplus.children.empty())
-    import_records(
-        [&](const Term& name) { return surplus.children.contains(child_of_record(name)); });
+  const Surplus surplus = find_surplus();
+  if (surplus.states + surplus.children == 0) return "";
+
+  std::vector<Term> keys;
+  const auto erase = [&] { store_.ask(tuple(atom("erase"), Term::list(std::exchange(keys, {})))); };
+  const auto goes_with_child = [&](const Term& name) {
+    return index_.is_surplus(child_of_record(name));
+  };
+  index_.visit_surplus([&](const Term& name) {
+    const Term& key = name[1];
+    if (name[0].is_atom("child"))
+      remove_stored_child(store_.connection(), options_.node, key[0], key[1]);
+    else if (!goes_with_child(name)) keys.push_back(key);
+    if (keys.size() == kErasedAtOnce) erase();
+  });
+  if (!keys.empty()) erase();
+
+  if (surplus.children > 0) import_records(goes_with_child);
   store_.restart_stale();
-  return "\nremoved " + counts + " that the backup lacks";
+  return "\nremoved " + phrase::count(surplus.states, "state", "states") + " and " +
+         phrase::count(surplus.children, "child", "children") + " that the backup lacks";
 }
 
 // The restore is complete by now, so it does not fail if the keys cannot be listed.
 std::string Restore::count_surplus() {
   try {
     const Surplus surplus = find_surplus();
-    if (surplus.states.empty()) return "";
-    return "\nkept " + phrase::count(std::ssize(surplus.states), "state", "states") +
+    if (surplus.states == 0) return "";
+    return "\nkept " + phrase::count(surplus.states, "state", "states") +
            " that the backup lacks (--exact removes them)";
   } catch (const admin::Refusal& refusal) {
     store_.disconnect();
@@ -205,7 +207,7 @@ std::string Restore::change_store() {
 
   const std::size_t skipped = import_records([](const Term&) { return true; });
   store_.restart_stale();
-  std::string report = "restored " + std::to_string(wanted_.size() - skipped) + " records";
+  std::string report = "restored " + std::to_string(index_.count_wanted() - skipped) + " records";
   if (skipped > 0)
     report += ", and skipped " + std::to_string(skipped) + " that the cluster has" +
               (overwrites() ? "" : " (--overwrite replaces its states)");
@@ -243,7 +245,14 @@ void Restore::run() {
 }  // namespace
 
 ExitStatus restore(const RestoreOptions& options, std::ostream& out, std::ostream& errors) {
-  return admin::run_command("restore", errors, [&] { Restore(options, out, errors).run(); });
+  return admin::run_command("restore", errors, [&] {
+    try {
+      Restore(options, out, errors).run();
+    } catch (const store::DiskError& error) {
+      throw admin::Refusal{ExitStatus::data_dir,
+                           error.text + ". Make room, and run the restore again"};
+    }
+  });
 }
 
 }  // namespace supervisorring

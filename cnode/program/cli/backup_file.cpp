@@ -82,8 +82,8 @@ Result<BackupReader> BackupReader::open(const InputFile& file) {
 Result<Term> BackupReader::read_term() {
   const Error cut_short{path_ + " is cut short or damaged"};
   std::uint32_t length = 0;
-  if (std::fread(&length, sizeof(length), 1, file_) != 1 || ntohl(length) > kMaxBackupTerm)
-    return cut_short;
+  const std::size_t most = version_ == 0 ? kHeaderBytes : kMaxBackupTerm;
+  if (std::fread(&length, sizeof(length), 1, file_) != 1 || ntohl(length) > most) return cut_short;
   Bytes bytes(ntohl(length), '\0');
   if (std::fread(bytes.data(), bytes.size(), 1, file_) != 1) return cut_short;
   EVP_DigestUpdate(digest_.get(), &length, sizeof(length));

@@ -29,20 +29,30 @@ OwnedStream stream_of(int descriptor, const char* mode) {
   return OwnedStream(descriptor < 0 ? nullptr : ::fdopen(descriptor, mode));
 }
 
-Result<InputFile> copy_of_pipe(const InputFile& pipe) {
+Result<InputFile> copy_of_pipe(const InputFile& pipe, HeaderCheck check) {
   const std::string directory = temporary_directory();
   const std::string failure = "cannot copy " + pipe.name + " to " + directory + " (TMPDIR)";
   std::string path = directory + "/ringnode.XXXXXX";
-  OwnedStream copy = stream_of(::mkstemp(path.data()), "w+b");
-  if (!copy) return system_error(failure);
+  InputFile copy{pipe.name, stream_of(::mkstemp(path.data()), "w+b")};
+  if (!copy.stream) return system_error(failure);
   ::unlink(path.c_str());
-  for (std::array<char, 1 << 16> buffer{}; std::feof(pipe.stream.get()) == 0;) {
-    const std::size_t size = std::fread(buffer.data(), 1, buffer.size(), pipe.stream.get());
-    if (std::ferror(pipe.stream.get()) != 0) return system_error("cannot read " + pipe.name);
-    if (std::fwrite(buffer.data(), 1, size, copy.get()) != size) return system_error(failure);
-  }
-  if (std::fflush(copy.get()) != 0) return system_error(failure);
-  return InputFile{pipe.name, std::move(copy)};
+
+  std::array<char, 1 << 16> buffer{};
+  const auto append = [&, from = pipe.stream.get(),
+                       to = copy.stream.get()](std::size_t most) -> std::optional<Error> {
+    const std::size_t size = std::fread(buffer.data(), 1, most, from);
+    if (std::ferror(from) != 0) return system_error("cannot read " + pipe.name);
+    if (std::fseek(to, 0, SEEK_END) != 0 || std::fwrite(buffer.data(), 1, size, to) != size ||
+        std::fflush(to) != 0)
+      return system_error(failure);
+    return std::nullopt;
+  };
+
+  std::optional<Error> error = append(kHeaderBytes);
+  if (!error) error = check(copy);
+  while (!error && std::feof(pipe.stream.get()) == 0) error = append(buffer.size());
+  if (error) return *std::move(error);
+  return copy;
 }
 
 }  // namespace
@@ -98,7 +108,7 @@ std::string temporary_directory() {
   return chosen != nullptr && *chosen != '\0' ? chosen : "/tmp";
 }
 
-Result<InputFile> open_rereadable(const std::string& path) {
+Result<InputFile> open_rereadable(const std::string& path, HeaderCheck check) {
   const bool is_standard = path == "-";
   const int descriptor =
       is_standard ? ::dup(STDIN_FILENO) : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
@@ -108,7 +118,7 @@ Result<InputFile> open_rereadable(const std::string& path) {
     return system_error("cannot read " + file.name);
   if (S_ISCHR(found.st_mode))
     return Error{file.name + " is a terminal or a device: expected a file or a pipe"};
-  if (!S_ISREG(found.st_mode)) return copy_of_pipe(file);
+  if (!S_ISREG(found.st_mode)) return copy_of_pipe(file, check);
   return file;
 }
 

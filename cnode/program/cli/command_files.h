@@ -3,6 +3,7 @@
 
 #include <cstdio>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -46,9 +47,11 @@ struct InputFile {
   std::string name;
   OwnedStream stream;
 };
+inline constexpr std::size_t kHeaderBytes = 64;
+using HeaderCheck = std::optional<Error> (*)(const InputFile&);
 // Returns a file that can be read several times. A pipe is first copied to a nameless file in
-// $TMPDIR.
-Result<InputFile> open_rereadable(const std::string& path);
+// $TMPDIR, unless `check` refuses a copy of its first kHeaderBytes.
+Result<InputFile> open_rereadable(const std::string& path, HeaderCheck check);
 
 // Keeps a socket from taking the number of a standard stream that the caller has closed. Using that
 // stream still fails.

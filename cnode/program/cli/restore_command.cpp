@@ -41,13 +41,18 @@ std::size_t spec_hash_of(const Term& record) {
   return is_child_record(record) ? std::hash<Term>()(record[3]) : 0;
 }
 
+std::optional<Error> check_backup_header(const InputFile& file) {
+  const Result<BackupReader> reader = BackupReader::open(file);
+  return reader ? std::nullopt : std::optional(Error{reader.error()});
+}
+
 class Restore {
  public:
   Restore(const RestoreOptions& options, std::ostream& out, std::ostream& errors)
       : options_(options),
         out_(out),
         errors_(errors),
-        file_(readable(open_rereadable(options.path))),
+        file_(readable(open_rereadable(options.path, check_backup_header))),
         store_(options.node, out) {}
 
   void run();

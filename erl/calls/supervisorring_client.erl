@@ -9,6 +9,9 @@
 %% A question (ask/2) also moves on when a member hangs or does not answer in time, and that member
 %% is asked last from then on. A change (change/2) only moves on when the member is lost.
 %%
+%% A member that answers may be fenced, or lack its store. So a request about a supervisor also asks
+%% whether it serves, at most once a second. One that does not is used only if no other answers.
+%%
 %% What the member raises is raised here, as if the call had been local. Otherwise the
 %% call exits with {Reason, {supervisorring, Function, Args}}, where Reason is
 %%   noproc              no member that answered runs the supervisor
@@ -25,6 +28,7 @@
 %% A member repeats a request fewer times than this.
 -define(ATTEMPTS_OF_A_MEMBER, 16).
 -define(MAX_LATE, 64).
+-define(SERVING_CHECK_MS, 1000).
 
 -spec ask(Function :: atom(), Args :: [term()]) -> term().
 ask(Function, Args) ->
@@ -100,17 +104,21 @@ try_members([{discover, Target}] = Last, Kind, Function, Args, Tried) ->
             supervisorring_discovery:remember(Target, Host),
             try_members([Host | Last], Kind, Function, Args, Tried);
         none ->
-            supervisorring_discovery:forget(Target),
+            case lists:keyfind(not_serving, 2, Tried) of
+                {Host, _} -> supervisorring_discovery:remember(Target, Host);
+                false -> supervisorring_discovery:forget(Target)
+            end,
             Tried =:= [] andalso Target =/= any andalso not supervisorring_member:has_left()
                 andalso exit({noproc, {supervisorring, Function, Args}}),
             try_members([], Kind, Function, Args, Tried)
     end;
-try_members([], _Kind, Function, Args, Tried) ->
-    Reason = case lists:keymember(noproc, 2, Tried) of
-                 true -> noproc;
-                 false -> {no_member, lists:reverse(Tried)}
-             end,
-    exit({Reason, {supervisorring, Function, Args}});
+try_members([], Kind, Function, Args, Tried) ->
+    case {lists:keytake(not_serving, 2, Tried), lists:keymember(noproc, 2, Tried)} of
+        {{value, {Member, _}, Others}, _} -> try_members([Member], Kind, Function, Args, Others);
+        {false, true} -> exit({noproc, {supervisorring, Function, Args}});
+        {false, false} ->
+            exit({{no_member, lists:reverse(Tried)}, {supervisorring, Function, Args}})
+    end;
 try_members([Name | Rest], Kind, Function, Args, Tried) when not is_atom(Name) ->
     case look_up(Name, left(Kind)) of
         {ok, Members} ->
@@ -120,8 +128,7 @@ try_members([Name | Rest], Kind, Function, Args, Tried) when not is_atom(Name) -
             try_members(Rest, Kind, Function, Args, [{Name, Why} | Tried])
     end;
 try_members([Member | Rest], Kind, Function, Args, Tried) ->
-    GiveUp = case {Kind, Rest} of {{ask, _}, [_ | _]} -> [suspect, down]; _ -> [] end,
-    case call(Member, Kind, Function, Args, GiveUp) of
+    case call(Member, Kind, Function, Args, Rest) of
         {answer, Answer} ->
             _ = [persistent_term:erase({?MODULE, late, Member}) || is_late(Member)],
             _ = supervisorring_settings:get(members) =:= [] orelse remember(Member),
@@ -139,24 +146,60 @@ try_members([Member | Rest], Kind, Function, Args, Tried) ->
             exit({Why, {supervisorring, Function, Args}})
     end.
 
-call(Member, Kind, Function, Args, GiveUp) ->
+call(Member, Kind, Function, Args, Others) ->
+    GiveUp = case {Kind, Others} of {{ask, _}, [_ | _]} -> [suspect, down]; _ -> [] end,
+    Call = case Others =/= [] andalso needs_check(Member, Function, Args) of
+               true -> fun() -> call_if_serving(Member, Kind, Function, Args) end;
+               false -> fun() -> erpc:call(Member, supervisorring, Function, Args) end
+           end,
     Left = left(Kind),
     case supervisorring_step:connect(Member, Left, GiveUp) of
         ignored -> {next, this_node_is_not_alive};
         _ when Left =:= 0 -> {next, timeout};
-        true -> call_connected(Member, Kind, Function, Args, GiveUp);
+        true -> call_connected(Member, Kind, Function, Call, GiveUp);
         false -> mark_late(Member), {next, nodedown}
     end.
 
-call_connected(Member, {Kind, _} = Time, Function, Args, GiveUp) ->
+%% An explanation and a definition do not depend on whether their member serves.
+needs_check(Member, Function, [Sup | _]) when is_atom(Sup), Function =/= explain,
+                                              Function =/= definition ->
+    supervisorring_liveness:ms_since_reply({serves, Member}) >= ?SERVING_CHECK_MS;
+needs_check(_Member, _Function, _Args) ->
+    false.
+
+%% Only the question of a configured client travels together with the check. Members that stop
+%% pass questions on to each other, and each step would double them.
+call_if_serving(Member, {Kind, _}, Function, Args) ->
+    case Kind =:= ask andalso not supervisorring_member:is_here() andalso
+             supervisorring_settings:get(members) =/= [] of
+        true ->
+            Request = erpc:send_request(Member, supervisorring, Function, Args),
+            check_serving(Member),
+            erpc:receive_response(Request);
+        false ->
+            check_serving(Member),
+            erpc:call(Member, supervisorring, Function, Args)
+    end.
+
+%% Release 0.6 lacks the function. The request itself shows any other trouble.
+check_serving(Member) ->
+    Serves = try erpc:call(Member, supervisorring, is_serving, [], ?SERVING_CHECK_MS)
+             catch _:_ -> unknown
+             end,
+    case Serves of
+        false -> throw({?MODULE, not_serving});
+        _ -> supervisorring_liveness:replied({serves, Member})
+    end.
+
+call_connected(Member, {Kind, _} = Time, Function, Call, GiveUp) ->
     Timeout = case Kind of ask -> min(left(Time), ?ASK_TIMEOUT_MS); change -> left(Time) end,
-    Call = fun() -> erpc:call(Member, supervisorring, Function, Args) end,
     try supervisorring_step:run(Member, Call, Timeout, GiveUp) of
         {ok, {error, {no_program, left}}} -> {next, left};
         {ok, undefined} when Function =:= definition -> {next, noproc};
         {ok, Answer} -> {answer, Answer};
         {error, _} -> mark_late(Member), unanswered(Kind, timeout)
     catch
+        throw:{?MODULE, not_serving} -> mark_late(Member), {next, not_serving};
         error:{erpc, Why} -> unanswered(Kind, Why);
         exit:{exception, noproc} -> {next, noproc};
         exit:{exception, {noproc, _}} -> {next, noproc};

@@ -33,10 +33,7 @@ cause(Sup) ->
         true ->
             shared_cause(node());
         {ok, Host} ->
-            Cause = shared_cause(Host),
-            %% Another host may be on the side of the quorum.
-            _ = Cause =:= <<>> orelse supervisorring_discovery:forget({supervisor, Sup}),
-            Cause;
+            shared_cause(Host);
         none ->
             text("neither this node nor a connected one runs the supervisor ~tp; start it here, or "
                  "connect this node to a member and set join: :connected or members", [Sup])

@@ -30,13 +30,14 @@ sweep() ->
     true = ets:delete_all_objects(?REPLIES),
     ok.
 
--spec replied(node()) -> ok.
+%% The key {serves, Node} is for the reply that the member serves calls.
+-spec replied(node() | {serves, node()}) -> ok.
 replied(Node) ->
     try ets:insert(?REPLIES, {Node, now_ms()}) of true -> ok
     catch error:badarg -> ok
     end.
 
--spec ms_since_reply(node()) -> integer() | infinity.
+-spec ms_since_reply(node() | {serves, node()}) -> integer() | infinity.
 ms_since_reply(Node) ->
     try now_ms() - ets:lookup_element(?REPLIES, Node, 2)
     catch error:badarg -> infinity

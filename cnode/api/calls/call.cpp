@@ -225,6 +225,11 @@ void define_call(Node& node, const Supervisors& supervisors, OwnerResolver& reso
   };
   node.define_function("supervisorring", "call", 4, call);
   define_call_outcomes(node, supervisors);
+  node.define_function(
+      "supervisorring", "is_serving", 0,
+      [&availability](ProcessContext& context, const std::vector<Term>&, const RpcDone& done) {
+        done(Term::boolean(availability.why_not(context.time().now).empty()));
+      });
 }
 
 }  // namespace supervisorring

@@ -12,6 +12,14 @@
 namespace supervisorring {
 namespace {
 
+// The host is fenced or lacks its store, so another one may serve the next request.
+bool is_refusal_of_host(const Term& answer) {
+  if (!answer.is_tagged("error", 2)) return false;
+  const Term& why = answer[1];
+  return why.is_atom("no_quorum") || why.is_atom("store_unavailable") ||
+         why.is_tagged("no_member_up", 2);
+}
+
 class AtHost : public RetriedCall {
  public:
   explicit AtHost(RemoteRequest request)
@@ -64,8 +72,9 @@ class AtHost : public RetriedCall {
   void ask_once(ProcessContext& context, std::string_view function, std::vector<Term> arguments) {
     ask(context, function, std::move(arguments), left(context),
         [this](ProcessContext& own, const CallResult& answer) {
+          if (!answer.ok || is_refusal_of_host(answer.value))
+            remote_.drop_host(supervisor(), host_.node);
           if (answer.ok) return finish(own, answer.value);
-          remote_.drop_host(supervisor(), host_.node);
           fail(own,
                answer.value.is_tagged("erpc", 2) ? answer.value[1] : exit_reason(answer.value));
         });
@@ -180,7 +189,7 @@ class RemoteCast final : public AtHost {
           if (!answer.ok) try_other_host(own);
           else if (answer.value.is_pid()) deliver(own, answer.value);
           else if (elapsed(own) > kHostPatience) fail(own, atom("noproc"));
-          else again(own);
+          else try_other_host(own);  // A fenced member finds no child.
         });
   }
 

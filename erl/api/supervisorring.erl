@@ -430,7 +430,7 @@ leave() ->
 leave(true) -> leave([forget]);
 leave(false) -> leave([]);
 leave(Options) when is_list(Options) ->
-    HandOverMs = case lists:delete(forget, Options) of
+    HandOverMs = case lists:delete(forget, supervisorring_typed:without_blanks(Options)) of
                      [] -> supervisorring_config:leave_timeout_ms();
                      [{timeout_ms, Ms}] when is_integer(Ms), Ms >= 0 -> Ms;
                      _ -> error(badarg, [Options])

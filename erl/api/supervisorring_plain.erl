@@ -113,7 +113,7 @@ tell_once(_Module, conflict) ->
 %% Options are named as Elixir's supervisors name them, with their defaults.
 -spec init([option()]) -> {ok, {supervisorring:flags(), [supervisorring:child_spec()]}}.
 init(Options) ->
-    Given = maps:remove(name, maps:from_list(Options)),
+    Given = maps:remove(name, maps:from_list(supervisorring_typed:without_blanks(Options))),
     Plain = #{strategy => one_for_one, max_restarts => 3, max_seconds => 5, members => all,
               max_children => infinity, rebalance => join, handoff => start_first,
               on_crash_loop => escalate, persist => true, children => []},

@@ -4,6 +4,7 @@
 %% test/golden/typed_values.txt.
 -module(supervisorring_typed).
 
+-export([is_blank/1, without_blanks/1]).
 -export([literal/1, text/1, word/1, number/1, time_ms/2, list/1, path/1]).
 
 -type value() :: unicode:chardata() | atom() | integer().
@@ -93,3 +94,16 @@ unpadded(Text) ->
     lists:dropwhile(IsPadding, lists:reverse(lists:dropwhile(IsPadding, lists:reverse(Text)))).
 
 captures(Text, Pattern) -> re:run(Text, Pattern, [unicode, {capture, all_but_first, list}]).
+
+%% Tells whether that is what an unset variable, a missing header or an empty field gives. The empty
+%% list is left to the caller, since it is a value of many options.
+-spec is_blank(term()) -> boolean().
+is_blank(Text) when is_binary(Text), Text =/= <<>> ->
+    lists:member(binary:first(Text), " \t\r\n") andalso
+        is_blank(binary_part(Text, 1, byte_size(Text) - 1));
+is_blank(Value) ->
+    lists:member(Value, [nil, undefined, null, <<>>]).
+
+-spec without_blanks(Options :: list()) -> list().
+without_blanks(Options) ->
+    lists:filter(fun({_Key, Value}) -> not is_blank(Value); (_) -> true end, Options).

@@ -77,7 +77,7 @@ operate(Function, Options) when is_list(Options) ->
                        false -> {node(), Options}
                    end,
     Args = case {Function, Rest} of
-               {drain, _} -> [Rest];
+               {drain, _} -> [supervisorring_typed:without_blanks(Rest)];
                {_, []} -> []
            end,
     case Node =:= node() of

@@ -53,7 +53,8 @@ enumerable(Sup, Id, Request, Options) ->
                                 fun next/1, fun close/1]).
 
 -spec open(supervisorring:sup(), supervisorring:id(), atom() | tuple(), [option()]) -> stream().
-open(Sup, Id, Request, Options) ->
+open(Sup, Id, Request, Given) ->
+    Options = supervisorring_typed:without_blanks(Given),
     [error({supervisorring, {bad_option, Bad}, {expected, "timeout: in ms, or window: in bytes"}})
      || Bad <- Options, not is_option(Bad)],
     [Name | Arguments] = parts(Request),
@@ -63,7 +64,7 @@ open(Sup, Id, Request, Options) ->
     Window = proplists:get_value(window, Options, ?WINDOW),
     Call = list_to_tuple([Name, {'$stream', Owner, Alias, Window} | Arguments]),
     {_, Monitor} = spawn_monitor(fun() -> call(Sup, Id, Call, Owner) end),
-    #stream{args = [Sup, Id, Request, Options], alias = Alias, owner = Owner, call = Monitor,
+    #stream{args = [Sup, Id, Request, Given], alias = Alias, owner = Owner, call = Monitor,
             window = Window, timeout = proplists:get_value(timeout, Options, ?TIMEOUT_MS)}.
 
 is_option({timeout, Ms}) -> Ms =:= infinity orelse is_integer(Ms) andalso Ms >= 0;

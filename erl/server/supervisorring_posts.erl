@@ -51,7 +51,8 @@ postpone(Bad) -> error({supervisorring, {bad_delay, Bad}, {expected, millisecond
 %% Returns the row's notes, and the other options.
 take_retry(Options) when is_map(Options) ->
     take_retry(maps:to_list(Options));
-take_retry(Options) when is_list(Options) ->
+take_retry(Given) when is_list(Given) ->
+    Options = supervisorring_typed:without_blanks(Given),
     Retry = [Option || {Key, _} = Option <- Options, Key =:= attempts orelse Key =:= backoff],
     {maps:from_list(lists:map(fun retry_option/1, Retry)), Options -- Retry};
 take_retry(Other) ->

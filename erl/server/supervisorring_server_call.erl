@@ -41,7 +41,7 @@ call(Sup, Id, Request, Given) ->
         Timeout = supervisorring_deadline:left(Deadline),
         case IsOnDemand of
             true -> attempt(new_call(Sup, Id, Request, min(Timeout, ?LONGEST_TIMEOUT_MS), Options));
-            false when map_size(Options) =:= 1, is_map_key(timeout, Options); Given =:= [];
+            false when map_size(Options) =:= 1, is_map_key(timeout, Options); Options =:= #{};
                        is_map_key('$inner', Options) ->
                 supervisorring_call:call(Sup, Id, Request, Timeout);
             false -> error({supervisorring, {not_on_demand, Sup}, {options, Given}})
@@ -51,13 +51,31 @@ call(Sup, Id, Request, Given) ->
             exit({Reason, {supervisorring, call, [Sup, Id, Request, Given]}})
     end.
 
-options(Given) when is_list(Given) ->
+options(All) when is_list(All) ->
+    Given = lists:filter(fun has_value/1, All),
     [error({supervisorring, {bad_option, Bad},
             {expected, [timeout, consistent, idempotency_key, keep_key]}})
      || Bad <- Given, not is_option(Bad)],
     maps:from_list(Given);
 options(Timeout) ->
     #{timeout => Timeout}.
+
+%% All requests that lack a key would otherwise share one, and only the first would run.
+has_value({idempotency_key, Key}) when Key =/= nil ->
+    case Key =:= [] orelse supervisorring_typed:is_blank(Key) of
+        true ->
+            supervisorring_once:log(blank_key, warning,
+                                    "a call has the idempotency key ~tP, which counts as none. "
+                                    "Pass nil for a request without a key.", [Key, 10]),
+            false;
+        false ->
+            true
+    end;
+has_value({Name, Value}) when Name =:= timeout; Name =:= consistent; Name =:= keep_key;
+                              Name =:= idempotency_key ->
+    not supervisorring_typed:is_blank(Value);
+has_value(_Other) ->
+    true.
 
 is_option({timeout, Ms}) -> Ms =:= infinity orelse is_integer(Ms) andalso Ms >= 0;
 is_option({consistent, Is}) -> is_boolean(Is);
@@ -79,7 +97,7 @@ new_call(Sup, Id, Request, Timeout, Options) ->
                  save = maps:get(consistent, Options, false), is_alone = true, request = Request,
                  blocked = Blocked, timeout = Timeout, until = now_ms() + Timeout},
     case Options of
-        #{idempotency_key := Key} when Key =/= nil ->
+        #{idempotency_key := Key} ->
             supervisorring_context:keyed_call(Expires),
             Call#call{key = {key, Key}, save = true, is_alone = false,
                       keep = max(Expires, Now + maps:get(keep_key, Options, ?KEEP_KEY_MS))};

@@ -41,7 +41,8 @@ init([Flags]) ->
 init({Sup, Module, Args}) ->
     supervisorring_names:await_orphans([Sup, supervisorring_names:manager_name(Sup)]),
     case Module:init(Args) of
-        {ok, {Flags, Given}} ->
+        {ok, {GivenFlags, Given}} ->
+            Flags = without_blanks(GivenFlags),
             Specs = complete(Given),
             Period = check(Flags, Specs),
             _ = supervisorring_on_demand:declare(Sup, Flags),
@@ -60,6 +61,13 @@ init({Sup, Module, Args}) ->
         Other ->
             throw({stop, {bad_return, {Module, init, Other}}})
     end.
+
+%% OTP's own flags are checked as OTP does.
+without_blanks(#{} = Flags) ->
+    maps:without([Key || Key <- ?OURS, supervisorring_typed:is_blank(maps:get(Key, Flags, nil))],
+                 Flags);
+without_blanks(Flags) ->
+    Flags.
 
 %% This tells how much of a server's messages and crashes the log and the HTTP port may show.
 with_disclosure(#{on_demand := Module} = Flags) ->

@@ -220,6 +220,7 @@ void define_call(Node& node, const Supervisors& supervisors, OwnerResolver& reso
                         ProcessContext& context, std::vector<Term> arguments, const RpcDone& done) {
     const auto settings = CallSettings::read(arguments[3]);
     if (!settings) return done(RpcError{atom("error"), atom("badarg")});
+    if (const auto warning = settings->take_warning()) context.log(LogLevel::warning, *warning);
     begin_call(context, {supervisors, resolver, *remote}, std::move(arguments), *settings,
                naming_outage(availability, context.time().now, done));
   };

@@ -1,6 +1,7 @@
 #include "api/calls/server_request.h"
 
 #include <algorithm>
+#include <atomic>
 #include <utility>
 #include <vector>
 
@@ -36,18 +37,27 @@ bool read_milliseconds(const Term& term, std::int64_t least, std::chrono::millis
   return time.count() >= least;
 }
 
+// As supervisorring_typed:is_blank/1.
+bool is_blank_value(const Term& value) {
+  if (value.is_binary()) return value.bytes().find_first_not_of(" \t\r\n") == BytesView::npos;
+  return value.is_atom("nil") || value.is_atom("undefined") || value.is_atom("null");
+}
+
 bool read_call_option(const Term& option, CallSettings& settings) {
   if (!option.is_tuple(2)) return false;
   const Term &name = option[0], &value = option[1];
+  if (name.is_atom("idempotency_key")) {
+    if (!is_blank_value(value) && !value.is_nil()) settings.idempotency_key = value;
+    else settings.had_blank_key = !value.is_atom("nil");
+    return true;
+  }
+  if (is_blank_value(value))
+    return name.is_atom("timeout") || name.is_atom("keep_key") || name.is_atom("consistent");
   if (name.is_atom("timeout")) return read_milliseconds(value, 0, settings.timeout);
   if (name.is_atom("keep_key")) return read_milliseconds(value, 1, settings.keep_key);
   if (name.is_atom("consistent")) {
     settings.consistent = value.is_atom("true");
     return settings.consistent || value.is_atom("false");
-  }
-  if (name.is_atom("idempotency_key")) {
-    if (!value.is_atom("nil")) settings.idempotency_key = value;
-    return true;
   }
   settings.inner = value;
   return name.is_atom("$inner");
@@ -62,6 +72,13 @@ std::optional<CallSettings> CallSettings::read(const Term& given) {
                                                : read_milliseconds(given, 0, settings.timeout);
   settings.timeout = std::min(settings.timeout, detail::kLongestBeamTimeout);
   return is_valid ? std::optional(std::move(settings)) : std::nullopt;
+}
+
+std::optional<std::string> CallSettings::take_warning() const {
+  static std::atomic_flag has_warned;
+  if (!had_blank_key || has_warned.test_and_set()) return std::nullopt;
+  return "a call has a blank idempotency key, which counts as none. Leave it out for a request "
+         "without a key";
 }
 
 ServerRequest::ServerRequest(ProcessContext& context, Term request, const CallSettings& settings)

@@ -18,9 +18,12 @@ struct CallSettings {
   std::optional<Term> idempotency_key = {};
   std::chrono::milliseconds keep_key = std::chrono::minutes(10);
   Term inner = {};  // {Key, KeepUntil, Blocked} for a call inside the handler of a server
+  bool had_blank_key = false;
 
   // Reads the last argument of supervisorring:call/4.
   static std::optional<CallSettings> read(const Term& timeout_or_options);
+  // Returns a line for the first blank key in this process. It is thread-safe.
+  std::optional<std::string> take_warning() const;
   bool needs_server() const { return consistent || idempotency_key; }
 };
 

@@ -1,5 +1,6 @@
 #include "supervisorring/client.h"
 
+#include <iostream>
 #include <mutex>
 #include <stdexcept>
 #include <thread>
@@ -54,6 +55,9 @@ CallSettings settings_of(const RequestOptions& options) {
             tuple(atom("keep_key"), integer(options.keep_key.count()))}));
   if (!settings)
     throw std::invalid_argument("expected a timeout of 0 or more, and a keep_key above 0");
+  // A client has no log.
+  if (const auto warning = settings->take_warning())
+    std::clog << "supervisorring: " << *warning << '\n';
   return *settings;
 }
 

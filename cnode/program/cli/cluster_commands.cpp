@@ -9,8 +9,8 @@ namespace supervisorring {
 namespace {
 
 Term chosen_children(EiClient& client, const DisplacedOptions& options) {
-  if (options.supervisor.empty()) return atom("all");
-  const Term name = admin::supervisor_named(options.supervisor);
+  if (!options.supervisor) return atom("all");
+  const Term name = admin::supervisor_named(*options.supervisor);
   return tuple(name, admin::identify(client, options.node, name, options.id).id);
 }
 

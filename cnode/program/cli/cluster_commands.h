@@ -2,6 +2,7 @@
 #pragma once
 
 #include <iosfwd>
+#include <optional>
 #include <string>
 
 #include "program/cli/admin_commands.h"
@@ -10,7 +11,8 @@ namespace supervisorring {
 
 struct DisplacedOptions {
   AdminOptions node;
-  std::string supervisor, id;  // empty: all children
+  std::optional<std::string> supervisor;  // nullopt: all children
+  std::string id;
   bool swap = false, drop = false;
 };
 

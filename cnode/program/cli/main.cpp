@@ -251,7 +251,10 @@ CLI::App* add_displaced(CLI::App& app, DisplacedOptions& options) {
   CLI::Option* const swap =
       command->add_flag("--swap", options.swap, "exchange them with the states that are in use");
   command->add_flag("--drop", options.drop, "delete them")->excludes(swap);
-  CLI::Option* const sup = command->add_option("Sup", options.supervisor, "only for one child");
+  // An empty name must not stand for all children.
+  CLI::Option* const sup = command->add_option_function<std::string>(
+      "Sup", [&options](const std::string& text) { options.supervisor = text; },
+      "only for one child");
   sup->needs(command->add_option("Id", options.id, "its id, as the list shows it"));
   return command;
 }
@@ -369,7 +372,7 @@ int main_with(int argc, char** argv) {
   add_admin_flags(*uncordon_command, undrain_options);
 
   read_as_typed(app);
-  std::vector<std::string> arguments(argv + 1, argv + argc);
+  std::vector<std::string> arguments = without_blank_flags(app, {argv + 1, argv + argc});
   hide_urls(std::span(argv, static_cast<std::size_t>(argc)));
   std::ranges::reverse(arguments);
   try {

@@ -75,6 +75,43 @@ inline CLI::Validator in_ms() {
   return {read, "TIME"};
 }
 
+// Leaves out each flag with a blank value, as `--exact=$UNSET` gives. CLI11 would take that for
+// `--exact`, and for a flag that needs a value it would take the next argument.
+inline std::vector<std::string> without_blank_flags(const CLI::App& app,
+                                                    const std::vector<std::string>& arguments) {
+  const auto commands = app.get_subcommands([&](const CLI::App* each) {
+    return !arguments.empty() && each->get_name() == arguments.front();
+  });
+  if (commands.empty()) return arguments;
+
+  // A node judges these itself. Without the first two it would admit everybody, and data may exist
+  // under the literal spelling of the others.
+  static constexpr std::array kKept{"--allow", "--operators", "--data-dir", "--store",
+                                    "--store-schema"};
+  const bool is_node = arguments.front() == "run" || arguments.front() == "port";
+
+  std::vector<std::string> kept;
+  auto next = arguments.begin();
+  while (next != arguments.end() && *next != "--") {
+    const auto first = next++;
+    const std::size_t equals = first->find('=');
+    const std::string name = first->substr(0, equals);
+    const CLI::Option* const option =
+        name.starts_with("--") ? commands.front()->get_option_no_throw(name) : nullptr;
+
+    std::optional<std::string> value;
+    if (option != nullptr && equals != std::string::npos) value = first->substr(equals + 1);
+    else if (option != nullptr && option->get_items_expected_min() > 0 && next != arguments.end())
+      value = *next++;
+
+    if (!value || !typed_text(*value).empty()) kept.insert(kept.end(), first, next);
+    else if (is_node && std::ranges::count(kKept, name) > 0)
+      kept.insert(kept.end(), {name, *value});
+  }
+  kept.insert(kept.end(), next, arguments.end());
+  return kept;
+}
+
 // Removes the white space around the values of all flags. A node does that itself, since its data
 // may exist under the literal spelling.
 inline void read_as_typed(CLI::App& app) {

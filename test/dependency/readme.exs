@@ -19,7 +19,8 @@ import ExUnit.Assertions
   ["sh", job]
 ] = Terminal.blocks("README.md")
 
-assert [["elixir config", ^config] | _] = Terminal.blocks("guides/deploying.md")
+[["elixir config", production] | _] = Terminal.blocks("guides/deploying.md")
+assert String.starts_with?(production, String.trim(config) <> ",\n  bootstrap: ")
 [["elixir", classic] | _] = Terminal.blocks("guides/migrating.md")
 
 # elixir_tutorial.exs continues here, in the project that it has made.

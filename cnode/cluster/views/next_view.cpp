@@ -136,21 +136,25 @@ Result<Voters> continued_voters(Voters voters, const Promises& promises, const V
   return next_change(voters, intentions, rules.removed).value_or(voters);
 }
 
+// A bootstrap beside a cluster that a new build cannot reach would serve every id from scratch.
+constexpr const char* kCheckBeforeFounding =
+    "If other nodes should be running, check that this one has their cookie (RELEASE_COOKIE) and "
+    "their name before the @, which may both change with a build. ";
+
 Result<Voters> founded_voters(Founding founding, const Promises& promises, const ViewRules& rules) {
   if (founding == Founding::manual)
-    return Error{
-        "no cluster has been founded; connect this node to one, or run ringnode bootstrap"};
+    return Error{std::string("no cluster has been founded. ") + kCheckBeforeFounding +
+                 "Only for a new, empty cluster, run ringnode bootstrap"};
   if (founding == Founding::forbidden)
-    return Error{
-        "no voter of this cluster is up; start the voters, or run ringnode bootstrap if "
-        "all are lost for good"};
+    return Error{std::string("no voter of this cluster is up; start the voters. ") +
+                 kCheckBeforeFounding + "Run ringnode bootstrap only if all are lost for good"};
   const NodeSet members = members_of(promises);
   // Absent nodes count too, so that two sides of a partition cannot both found the ring.
   const Voters voters{rules.new_ring, {}, founding == Founding::ordered ? members : rules.nodes};
   if (voters.has_quorum(members)) return voters;
   return Error{"a quorum of " + listing(rules.nodes) +
-               " has to found the ring; start more of "
-               "them, or run ringnode bootstrap"};
+               " has to found the ring; start more of them. " + kCheckBeforeFounding +
+               "Only for a new, empty cluster, run ringnode bootstrap"};
 }
 
 // Voters that are all here with their records have completed their founding, maybe under a smaller
@@ -204,8 +208,9 @@ std::string too_few_nodes(std::size_t up, std::size_t cluster_size) {
   return std::to_string(up) + " of " + std::to_string(cluster_size) + " nodes " +
          (up == 1 ? "is" : "are") + " up, which is no quorum; connect " +
          std::to_string(cluster_size / 2 + 1 - up) + " more or set cluster_size" +
-         (up == 1 ? ". If discovery lists only ready nodes, found a new cluster by running "
-                    "ringnode bootstrap on one node"
+         (up == 1 ? std::string(". ") + kCheckBeforeFounding +
+                        "If discovery lists only ready nodes, found a new cluster by running "
+                        "ringnode bootstrap on one node"
                   : "");
 }
 

@@ -84,6 +84,7 @@ empty_nodes_wait_for_the_bootstrap(_Config) ->
     await_cause(A, "1 of 3 nodes is up.*connect 1 more or set cluster_size"),
     #{node := Node} = B = begin_start("b", [A], Env),
     await_cause(B, "run ringnode bootstrap"),
+    await_cause(B, "RELEASE_COOKIE.*before the @.*bootstrap"),
     ?assertMatch({0, _}, command(Node, ["bootstrap"])),
     ?assertEqual(1, call(A, 1, {add, 1})),
     %% Where discovery lists only ready nodes, the first one finds nobody.

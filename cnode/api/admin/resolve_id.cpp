@@ -6,8 +6,10 @@
 #include "api/admin/encoded_request.h"
 #include "api/admin/explain.h"
 #include "api/admin/id_readings.h"
+#include "api/data/stored_state.h"
 #include "otp/term/answer.h"
 #include "otp/term/typed_id.h"
+#include "worker/server/message_rows.h"
 
 namespace supervisorring {
 namespace {
@@ -18,6 +20,16 @@ bool is_printed_as(const Term& id, std::string_view text) {
   constexpr std::string_view kCut = "...";
   if (!text.ends_with(kCut)) return printed == text;
   return text != kCut && printed.starts_with(text.substr(0, text.size() - kCut.size()));
+}
+
+// Takes a successful Store::read(). The messages of a deleted server may still need an operator.
+bool has_data(const StoreResult& read) {
+  if (read.value().is_nil()) return false;
+  const Term &record = read.value()[0], &side_rows = read.value()[1];
+  return !is_record_without_state(record) ||
+         std::ranges::any_of(side_rows.elements(), [](const Term& row) {
+           return kind_of_row(row[0].bytes()).value_or(RowKind::receipt) != RowKind::receipt;
+         });
 }
 
 struct IdSources {
@@ -73,7 +85,8 @@ class IdSearch final : public Process {
           [this, id, self = context.self()](ProcessContext& in, const StoreResult& result) {
             in.run_in(self, [this, id, result](ProcessContext& own) {
               if (result.is_temporary()) has_failed_ = true;
-              else if (!result || !result.value().is_nil()) found_.push_back(id);
+              else if (!result || has_data(result)) found_.push_back(id);
+              else if (!result.value().is_nil()) deleted_ = id;
               if (--open_ == 0) states_read(own);
             });
           });
@@ -128,7 +141,7 @@ class IdSearch final : public Process {
   }
 
   void guess(ProcessContext& context, const char* tag) {
-    finish(context, tuple(atom(tag), readings_.front()));
+    finish(context, tuple(atom(tag), deleted_.value_or(readings_.front())));
   }
   void finish(ProcessContext& context, const Term& answer) {
     done_(answer);
@@ -141,6 +154,7 @@ class IdSearch final : public Process {
   const std::vector<Term> readings_;
   const Done done_;
   std::vector<Term> found_;
+  std::optional<Term> deleted_;  // a reading that has only a record without a state
   std::size_t open_ = 0;
   bool is_unowned_ = false, has_servers_ = false, has_failed_ = false;
 };

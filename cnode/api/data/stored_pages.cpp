@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/data/stored_state.h"
 #include "storage/checkpoints/embedded_scan.h"
 #include "storage/postgres/database_scan.h"
 
@@ -34,6 +35,13 @@ RpcFunction paging(const Supervisors& supervisors, const UnownedData& unowned, R
   };
 }
 
+StoreResult ids_of_page(const StoreResult& page) {
+  std::vector<Term> ids;
+  for (const Term& entry : page.value().elements())
+    if (!is_record_without_state(entry[1])) ids.push_back(entry[0]);
+  return StoreResult::ok(Term::list(std::move(ids)), page.to_term()[2]);
+}
+
 }  // namespace
 
 std::unique_ptr<StateScan> make_state_scan(Stores& stores, const CurrentView& views) {
@@ -41,13 +49,19 @@ std::unique_ptr<StateScan> make_state_scan(Stores& stores, const CurrentView& vi
   return std::make_unique<EmbeddedScan>(stores.records, views);
 }
 
-void define_stored_pages(Node& node, Store& store, StateScan& scan, const UnownedData& unowned,
+void define_stored_pages(Node& node, StateScan& scan, const UnownedData& unowned,
                          const StoreProxy& proxy) {
   const auto define = [&](const char* name, ReadPage read) {
     node.define_function("supervisorring", name, 2,
                          proxy.or_else(name, paging(proxy.supervisors, unowned, std::move(read))));
   };
-  define("stored_page", std::bind_front(&Store::list_ids, &store));
+  define("stored_page", [&scan](ProcessContext& context, const Term& supervisor, const Term& cursor,
+                                StoreAnswer then) {
+    scan.read(context, supervisor, cursor,
+              [then = std::move(then)](ProcessContext& in, const StoreResult& page) {
+                then(in, page ? ids_of_page(page) : page);
+              });
+  });
   define("states_page", std::bind_front(&StateScan::read, &scan));
 }
 

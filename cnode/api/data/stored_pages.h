@@ -1,6 +1,6 @@
 // The functions that list what a supervisor has stored, and activate nothing.
 //
-//   stored_page(Supervisor, Cursor)   as Store::list_ids()
+//   stored_page(Supervisor, Cursor)   {ok, [Id], NextCursor | done}, of those that have a state
 //   states_page(Supervisor, Cursor)   as StateScan::read()
 //
 // They also serve a supervisor that no member runs, and exit with noproc if that has no state.
@@ -15,6 +15,6 @@ namespace supervisorring {
 
 std::unique_ptr<StateScan> make_state_scan(Stores&, const CurrentView&);
 
-void define_stored_pages(Node&, Store&, StateScan&, const UnownedData&, const StoreProxy&);
+void define_stored_pages(Node&, StateScan&, const UnownedData&, const StoreProxy&);
 
 }  // namespace supervisorring

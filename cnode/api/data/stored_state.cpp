@@ -21,4 +21,12 @@ Result<std::optional<StoredState>> stored_state_in(const Term& content) {
   return std::optional(StoredState{(*saved)[2], (*saved)[3]});
 }
 
+// The search spares nearly all states their decoding.
+bool is_record_without_state(const Term& content) {
+  if (!content.is_binary() || content.bytes().find(server::kDeletedMark) == BytesView::npos)
+    return false;
+  const auto saved = stored_state_in(content);
+  return saved && !*saved;
+}
+
 }  // namespace supervisorring

@@ -82,11 +82,12 @@ HttpAnswer json_or_error(const Term& answer, const Term& shown) {
 Question child(const Term& sup, const Term& id, bool may_exist) {
   std::vector<NodeCall> calls{{"explain", {sup, id}}};
   if (may_exist) calls.push_back({"whereis", {sup, id}});
-  return {calls, [](const std::vector<Term>& answers) {
+  return {calls, [may_exist](const std::vector<Term>& answers) {
             const Term node = answers.back().is_pid() ? answers.back().node() : atom("undefined");
             return json_or_error(answers[0],
                                  Term::map({{atom("child"), with_reasons_summarized(answers[0])},
-                                            {atom("node"), node}}));
+                                            {atom("node"), node},
+                                            {atom("unknown"), Term::boolean(!may_exist)}}));
           }};
 }
 

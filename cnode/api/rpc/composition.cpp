@@ -244,7 +244,7 @@ void Composition::Impl::define_functions() {
   scan = make_state_scan(all.stores, all.views);
   all.topics.push_back(&unowned.emplace(all.supervisors, all.views, all.stores, *scan));
   const StoreProxy proxy{all.supervisors, all.views, all.stores};
-  define_stored_pages(node, all.stores.store, *scan, *unowned, proxy);
+  define_stored_pages(node, *scan, *unowned, proxy);
   define_resolve_id(node, all.faults, *unowned, all.resolver, proxy);
   define_encoded_requests(node);
   all.topics.push_back(&pause.emplace(all.stores.children, all.faults));

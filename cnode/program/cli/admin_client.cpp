@@ -146,13 +146,17 @@ TypedId identify(EiClient& client, const AdminOptions& options, const Term& supe
 TypedId existing_id(EiClient& client, const AdminOptions& options, const Term& supervisor,
                     const std::string& text) {
   TypedId typed = identify(client, options, supervisor, text);
+  require_existing(typed, supervisor, text);
+  return typed;
+}
+
+void require_existing(const TypedId& typed, const Term& supervisor, const std::string& text) {
   if (typed.presence == Presence::unknown) throw no_such_id(supervisor, text);
   if (typed.presence == Presence::absent)
     throw Refusal{ExitStatus::usage, "child " + text + ": there is no such child"};
   if (typed.presence == Presence::unavailable)
     throw Refusal{ExitStatus::no_answer, "the store does not answer, so the id " + text +
                                              " cannot be looked up: ringnode status says why"};
-  return typed;
 }
 
 Refusal no_such_id(const Term& supervisor, const std::string& text) {

@@ -54,6 +54,7 @@ TypedId identify(EiClient&, const AdminOptions&, const Term& supervisor, const s
 // The same, and also throws if there is no such server, or the store cannot tell.
 TypedId existing_id(EiClient&, const AdminOptions&, const Term& supervisor,
                     const std::string& text);
+void require_existing(const TypedId&, const Term& supervisor, const std::string& text);
 Refusal no_such_id(const Term& supervisor, const std::string& text);
 
 }  // namespace supervisorring::admin

@@ -99,7 +99,14 @@ ExitStatus change_child(const AdminOptions& options, ChildCommand command,
   return admin::run_command(words.name, errors, [&] {
     const Term name = admin::supervisor_named(supervisor);
     EiClient client = admin::client_for(options);
-    const admin::TypedId typed = admin::existing_id(client, options, name, id);
+    const admin::TypedId typed = admin::identify(client, options, name, id);
+    // A deleted server may still have a record with its last replies, which this erases.
+    const bool has_remains =
+        command == ChildCommand::remove && typed.presence == admin::Presence::unknown &&
+        !admin::ask_node(client, options, "store", {tuple(atom("read"), name, typed.id)})[1]
+             .is_nil();
+    if (!has_remains) admin::require_existing(typed, name, id);
+
     bool waits = false;
     if (typed.presence == admin::Presence::unowned) {
       change_unowned(client, options, command, name, typed.id);

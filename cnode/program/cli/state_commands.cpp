@@ -90,7 +90,7 @@ ExitStatus show_state(const AdminOptions& options, const std::string& supervisor
                          : admin::ask_node(client, options, "whereis", {name, term});
     const Term saved =
         admin::ask_node(client, options, "store", {tuple(atom("read"), name, term)})[1];
-    if (saved.is_nil())
+    if (saved.is_nil() || is_record_without_state(saved[0]))
       throw admin::Refusal{ExitStatus::usage,
                            "child " + to_text(term, 200) + " has no saved state"};
     out << "id        " << to_text(term, kShownTermBytes) << "\nactive    "

@@ -516,29 +516,6 @@ std::unordered_set<Term> EmbeddedStore::ids_of(const Term& supervisor) const {
   }
 }
 
-void EmbeddedStore::list_ids(ProcessContext& context, const Term& supervisor, const Term& cursor,
-                             Answer then) {
-  const auto first = key_at(cursor);
-  if (!first) return then(context, StoreError::member_restarted);
-  const auto list = [this, first, prefix = stored_prefix(supervisor)](ProcessContext& in,
-                                                                      const Answer& answer) {
-    auto records = replica().scan(std::max(*first, store::Key{prefix, {}}), kScannedRecords + 1);
-    if (!records) return answer(in, StoreResult::permanent(records.error()));
-    std::erase_if(*records, [&](const auto& each) { return !each->key.name.starts_with(prefix); });
-    Term next = atom("done");
-    if (records->size() > kScannedRecords) {
-      next = cursor_at(records->back()->key);
-      records->pop_back();
-    }
-    std::vector<Term> ids;
-    for (const store::RecordPtr& record : *records)
-      if (record->key.part.empty() && has_state(*record))
-        if (const auto child = child_named(record->key.name)) ids.push_back(child->id);
-    answer(in, StoreResult::ok(Term::list(std::move(ids)), next));
-  };
-  queue_.when_readable(context, {}, Barrier::yes, kScanPatience, std::move(then), list);
-}
-
 void EmbeddedStore::due(ProcessContext& context, store::DueTime until, const store::DueRow& after,
                         std::size_t count, DuePage then) {
   if (!queue_.is_available()) return then(context, Error{"this member is in no active view"});

@@ -67,7 +67,6 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   Result<Term> diverged_state(const ChildKey&) override;
   void remove(ProcessContext&, const ChildKey&, Answer) override;
   void read(ProcessContext&, const ChildKey&, Answer) override;
-  void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) override;
   void due(ProcessContext&, store::DueTime, const store::DueRow&, std::size_t, DuePage) override;
   std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
 

@@ -85,9 +85,6 @@ class Store {
   virtual void remove_ended(ProcessContext& context, const ChildKey& child) {
     remove(context, child, [](ProcessContext&, const StoreResult&) {});
   }
-  // Lists the supervisor's children that have a saved state. The first cursor is `start`. Answers
-  // {ok, Ids, NextCursor | done} or an error.
-  virtual void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) = 0;
   // Reads the whole state on any member, and claims nothing. It answers as restore() does.
   virtual void read(ProcessContext&, const ChildKey&, Answer) = 0;
 

@@ -352,27 +352,6 @@ void PostgresStore::remove(ProcessContext& context, const Term& name,
   session_.submit(context, std::move(request));
 }
 
-// The cursor is the last key that was read.
-void PostgresStore::list_ids(ProcessContext& context, const Term& supervisor, const Term& cursor,
-                             Answer then) {
-  const auto conclude = [supervisor](ProcessContext&, const Outcome& outcome) {
-    std::vector<Term> ids;
-    Term next = atom("done");
-    for (const sql::Row& row : outcome.results[0]) {
-      const Result<Term> name = decode_whole(row.bytes(1));
-      if (row.boolean(2) && name && name->is_tuple(2) && (*name)[0] == supervisor)
-        ids.push_back((*name)[1]);
-      next = Term::binary(row.bytes(0));
-    }
-    return StoreResult::ok(Term::list(std::move(ids)), next);
-  };
-  sql::Statement statement{postgres::kListChildren,
-                           {sql::bytea(Bytes(cursor.is_binary() ? cursor.bytes() : "")),
-                            sql::bytea(external_form(Term()))}};
-  scans_.submit(context,
-                {{std::move(statement)}, conclude, std::move(then), postgres::kWriteTimeout});
-}
-
 // A long snapshot keeps deleted rows in the index, which makes this slow. So it runs beside the
 // saves, unless the server has no connection to spare.
 void PostgresStore::due(ProcessContext& context, store::DueTime until, const store::DueRow& after,

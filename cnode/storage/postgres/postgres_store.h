@@ -75,7 +75,6 @@ class PostgresStore final : public Store {
   void remove(ProcessContext&, const ChildKey&, Answer) override;
   void remove_ended(ProcessContext&, const ChildKey&) override;
   void read(ProcessContext&, const ChildKey&, Answer) override;
-  void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) override;
   void due(ProcessContext&, store::DueTime, const store::DueRow&, std::size_t, DuePage) override;
   void open_snapshot(ProcessContext&, Reads, Answer) override;
   void export_page(ProcessContext&, const Term& cursor, Answer) override;

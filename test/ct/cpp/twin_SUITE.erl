@@ -198,6 +198,8 @@ an_actor_calls_supervisors_of_other_nodes(Config) ->
 a_client_calls_both_kinds(Config) ->
     [begin
          run_client(Member, Sup, Filter),
+         Record = fun() -> supervisorring:store({read, Sup, <<"read">>}) end,
+         ?assertMatch({ok, {_, _}}, on_beam(Config, Record)),
          Options = [{idempotency_key, <<"order-1">>}, {timeout, ?MS}],
          Repeat = fun() -> supervisorring:call(Sup, <<"keyed">>, {add, 1}, Options) end,
          ?assertEqual(1, on_beam(Config, Repeat))

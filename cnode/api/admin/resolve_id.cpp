@@ -32,6 +32,11 @@ bool has_data(const StoreResult& read) {
          });
 }
 
+// Takes the answer of ServerStats::load_of().
+bool shows_trouble(const Term& load) {
+  return load.is_map() && (load.find("failure") != nullptr || !load.at("state").is_atom("ok"));
+}
+
 struct IdSources {
   const Supervisors& supervisors;
   const Stores& stores;
@@ -56,13 +61,22 @@ class IdSearch final : public Process {
     is_unowned_ = sources_.unowned.is_unowned(supervisor_);
     has_servers_ = !is_unowned_ && sup && sup->flags.on_demand;
     if (!sup && !is_unowned_) return guess(context, "unlisted");
-    if (!has_servers_) find_children();
+    if (has_servers_) add_printed_ids(*sup);
+    else find_children();
     if (found_.empty()) find_states(context);
     else conclude(context);
   }
   void handle_message(ProcessContext&, const Term&) override {}
 
  private:
+  // The status prints a long id without its end.
+  void add_printed_ids(const SupervisorState& sup) {
+    if (read_id(text_)) return;
+    const std::size_t most = readings_.size() + 2;  // Two are enough to be ambiguous.
+    for (const Term& id : sup.servers->ids())
+      if (readings_.size() < most && is_printed_as(id, text_)) readings_.push_back(id);
+  }
+
   void find_children() {
     const SupervisorState* const sup = sources_.supervisors.find(supervisor_);
     ChildManager* const manager = sup && !is_unowned_ ? sup->manager.get() : nullptr;
@@ -95,7 +109,8 @@ class IdSearch final : public Process {
   void states_read(ProcessContext& context) {
     if (has_failed_ && !has_servers_)
       return guess(context, is_unowned_ ? "unavailable" : "unlisted");
-    if (has_failed_) return guess(context, is_explicit_id(text_) ? "ok" : "unavailable");
+    if (has_failed_ && !is_explicit_id(text_)) return guess_from_status(context);
+    if (has_failed_) return guess(context, "ok");
     if (has_servers_ && found_.empty()) find_children();
     if (has_servers_ && found_.empty()) find_instances(context);
     else conclude(context);
@@ -104,26 +119,52 @@ class IdSearch final : public Process {
   void find_instances(ProcessContext& context) {
     open_ = readings_.size();
     for (const Term& id : readings_)
-      ask_owner(context, id, [this, id](ProcessContext& own, const Term& answer) {
+      ask_owner(context, id, "get_childspec", [this, id](ProcessContext& own, const Term& answer) {
         if (answer.is_tagged("ok", 2) || answer.is_atom("timeout")) found_.push_back(id);
+        if (--open_ > 0) return;
+        if (found_.empty()) find_troubled(own);
+        else conclude(own);
+      });
+  }
+
+  // The status also names servers that have neither a state nor an instance.
+  void find_troubled(ProcessContext& context) {
+    open_ = readings_.size();
+    for (const Term& id : readings_)
+      ask_owner(context, id, "server_load", [this, id](ProcessContext& own, const Term& load) {
+        if (shows_trouble(load) || is_troubled_here(own, id)) found_.push_back(id);
         if (--open_ == 0) conclude(own);
       });
   }
 
+  bool is_troubled_here(ProcessContext& context, const Term& id) const {
+    const SupervisorState* const sup = sources_.supervisors.find(supervisor_);
+    return sup != nullptr && shows_trouble(sup->servers->load_of(id, context.time().now));
+  }
+
+  // Another reading may have a state, so this guess is good only for looking.
+  void guess_from_status(ProcessContext& context) {
+    std::ranges::stable_partition(readings_,
+                                  [&](const Term& id) { return is_troubled_here(context, id); });
+    guess(context, "unavailable");
+  }
+
   // A handler's child, or a temporary one, may be known only where it runs.
   void confirm_absence(ProcessContext& context) {
-    ask_owner(context, readings_.front(), [this](ProcessContext& own, const Term& answer) {
-      guess(own, answer == error_answer(atom("not_found")) ? "absent" : "unlisted");
-    });
+    ask_owner(context, readings_.front(), "get_childspec",
+              [this](ProcessContext& own, const Term& answer) {
+                guess(own, answer == error_answer(atom("not_found")) ? "absent" : "unlisted");
+              });
   }
 
   // The owner routes the request to the holder, where it waits while the child starts.
-  void ask_owner(ProcessContext& context, const Term& id, const TermAnswer& then) {
+  void ask_owner(ProcessContext& context, const Term& id, const char* what,
+                 const TermAnswer& then) {
     SupervisorState* const sup = sources_.supervisors.find(supervisor_);
-    const auto owner = sup && sup->runs() && has_atoms(id)
+    const auto owner = sup && sup->runs() && (has_servers_ || has_atoms(id))
                            ? sources_.resolver.owner_of(*sup, id).node
                            : std::nullopt;
-    ask_about_id(context, {owner.value_or(context.node_name()), supervisor_, "get_childspec", id},
+    ask_about_id(context, {owner.value_or(context.node_name()), supervisor_, what, id},
                  kReadTimeout, then);
   }
 
@@ -151,7 +192,7 @@ class IdSearch final : public Process {
   const IdSources sources_;
   const Term supervisor_;
   const std::string text_;
-  const std::vector<Term> readings_;
+  std::vector<Term> readings_;
   const Done done_;
   std::vector<Term> found_;
   std::optional<Term> deleted_;  // a reading that has only a record without a state

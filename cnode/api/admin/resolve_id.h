@@ -1,7 +1,8 @@
 // find_id(Supervisor, Text): the child that an operator means by what they have typed.
 //
 // Of the readings of the text (id_readings.h), that is the one which is a child or has a saved
-// state, or else the one which is active. The text may also be as a command has printed it.
+// state, or else the one which is active, or else the one which has lately failed or been slow. The
+// text may also be as a command has printed it.
 //
 //   {ok, Id}
 //   {unowned, Id}          No member runs its supervisor.

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <unordered_set>
 #include <vector>
 
 #include "otp/util/ordered_table.h"
@@ -37,6 +38,9 @@ class FailureStreaks {
   void count_successes(std::uint64_t count);
   void end_streak_of(const Term& id);
   void forget(const Term& id) { by_id_.erase(id); }
+  void add_ids_to(std::unordered_set<Term>& ids) const {
+    for (const auto& [id, entry] : by_id_) ids.insert(id);
+  }
 
   // These return the last failure of each id, the newest first.
   std::vector<Failure> remembered(Instant now) const;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <unordered_set>
 #include <vector>
 
 #include "otp/util/ordered_table.h"
@@ -23,6 +24,9 @@ class NearLimits {
   // `what` is the kind of the server's rows that is closest to its limit, such as `timers`.
   void rows_reported(const Term& id, const Term& what, std::uint64_t percent, Instant now);
   void forget(const Term& id) { by_id_.erase(id); }
+  void add_ids_to(std::unordered_set<Term>& ids) const {
+    for (const auto& [id, entry] : by_id_) ids.insert(id);
+  }
 
   // Returns a sentence for some of the children that the log has not named yet.
   std::vector<std::string> take_warnings(Instant now);

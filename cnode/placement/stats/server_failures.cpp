@@ -99,6 +99,12 @@ void ServerFailures::forget(const Term& id) {
     each->forget(id);
 }
 
+void ServerFailures::add_ids_to(std::unordered_set<Term>& ids) const {
+  for (const FailureStreaks* const each :
+       {&unstarted_, &uninitialized_, &crashed_, &saves_, &calls_})
+    each->add_ids_to(ids);
+}
+
 // ---- findings --------------------------------------------------------------------------------
 
 bool ServerFailures::crash_often(Instant now) const {

@@ -43,6 +43,7 @@ class ServerFailures {
   // A timer or message has failed several times, and is tried again after the pause.
   void delivery_failed(std::string sentence, Duration pause, Instant now);
   void forget(const Term& id);
+  void add_ids_to(std::unordered_set<Term>&) const;
 
   // Returns a line for the log, if work is failing and the last line is old enough.
   std::optional<std::string> take_warning(Instant now);

@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <optional>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "supervisorring/term.h"
@@ -31,6 +32,11 @@ class ServerLoads {
     bool is_unawaited = false;                   // No call of the application is queued or running.
   };
   void reported(const Term& id, const Report&, Instant now);
+
+  void forget(const Term& id) { loads_.erase(id); }
+  void add_ids_to(std::unordered_set<Term>& ids) const {
+    for (const auto& [id, load] : loads_) ids.insert(id);
+  }
 
   Term load_of(const Term& id, Instant now) const;
   // Returns `open_calls`, the counts `stuck` and `backlogged`, and the worst loads as `slowest`.

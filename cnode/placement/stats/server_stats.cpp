@@ -85,6 +85,19 @@ std::vector<std::string> ServerStats::take_warnings(const Term& supervisor, Inst
 void ServerStats::forget(const Term& id) {
   failures_.forget(id);
   limits_.forget(id);
+  loads_.forget(id);
+  current_.erase(id);
+  previous_.erase(id);
+}
+
+std::unordered_set<Term> ServerStats::ids() const {
+  std::unordered_set<Term> all;
+  failures_.add_ids_to(all);
+  limits_.add_ids_to(all);
+  loads_.add_ids_to(all);
+  for (const Writers* const writers : {&current_, &previous_})
+    for (const auto& [id, writer] : *writers) all.insert(id);
+  return all;
 }
 
 Term ServerStats::load_of(const Term& id, Instant now) const {

@@ -36,6 +36,8 @@ class ServerStats {
   void forget(const Term& id);
   // Returns the load of server_loads.h. After a recent failure, it has a sentence as `failure`.
   Term load_of(const Term& id, Instant now) const;
+  // Returns all ids that the status may name.
+  std::unordered_set<Term> ids() const;
   // Returns the other figures, as api/admin/status.h names them.
   std::vector<Term::Pair> figures(Instant now) const;
 

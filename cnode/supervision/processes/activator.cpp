@@ -374,6 +374,7 @@ void Activator::forget_passivated(ProcessContext& context, const Term& id) {
   // If this fails, what stays is the initial state.
   if (erased_.erase(id) > 0) {
     parts_.dispatcher.forget({sup_.name, id});
+    sup_.servers->forget(id);
     parts_.store.remove_ended(context, {sup_.name, id});
   }
   local_.forget_holding(id);

@@ -1,5 +1,6 @@
 #include "check_health.h"
 
+#include "api/health/health.h"
 #include "counter_state.h"
 #include "describe.h"
 #include "sim_state_disk.h"
@@ -38,6 +39,14 @@ std::optional<std::string> check_halt(const std::string& name, const HaltNode& h
   if (asked && (halt.status == 0 || explained)) return std::nullopt;
   return short_name(name) + " halted with status " + std::to_string(halt.status) + ": " + halt.why +
          (asked ? "" : "; nobody had asked it to leave");
+}
+
+std::optional<std::string> check_alarms(const std::map<std::string, Term>& statuses) {
+  for (const auto& [name, status] : statuses)
+    for (const HealthProblem& problem : assess_health(status).problems)
+      for (const std::string_view cause : {"calls_failing", "saves_failing", "overdue", "stuck"})
+        if (cause == problem.cause) return short_name(name) + " still says: " + problem.detail;
+  return std::nullopt;
 }
 
 std::optional<std::string> check_rest(std::uint64_t writes, std::size_t members, Duration time) {

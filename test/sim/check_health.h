@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -22,6 +23,8 @@ std::optional<std::string> check_logs(const SimNetwork& network, std::size_t& fr
 // `asked`: the member was asked to leave.
 std::optional<std::string> check_halt(const std::string& name, const HaltNode& halt, bool asked,
                                       Faults faults);
+// Once all faults and calls have ended, no member may go on saying that work fails.
+std::optional<std::string> check_alarms(const std::map<std::string, Term>& statuses);
 // `writes`: of all members together, within `time`.
 std::optional<std::string> check_rest(std::uint64_t writes, std::size_t members, Duration time);
 

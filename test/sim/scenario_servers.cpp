@@ -97,6 +97,7 @@ void Scenario::live_servers() {
   const auto has_servers = [this](const auto& name) { return !cluster_.copies(name).empty(); };
   for (int minute = 0; options_.clock_faults && minute < 15; ++minute)
     if (std::ranges::any_of(cluster_.running(), has_servers)) pass(seconds(60));
+  await("health", [this] { return check_alarms(statuses()); });
   await("passivation", [this]() -> Why {
     for (const std::string& name : cluster_.running())
       if (!cluster_.copies(name).empty())

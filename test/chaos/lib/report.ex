@@ -74,7 +74,7 @@ defmodule Chaos.Report do
     operations = around(Enum.filter(own, &(&1.type == :operation)), violation.at, 5, 1)
     related = Enum.filter(own, &(&1[:value] in values))
     records = Enum.uniq_by(instances ++ operations ++ related ++ evidence, &{&1.type, &1.at})
-    ["  child #{id} #{traits(history, id, own)}\n", lines(history, records, evidence)]
+    ["  child #{inspect(id)} #{traits(history, id, own)}\n", lines(history, records, evidence)]
   end
 
   defp around(records, at, before, later) do

@@ -1,6 +1,7 @@
 defmodule Chaos.Checker do
   @moduledoc "Judges a history by the rules in README.md. It is a pure function of the records."
   alias Chaos.Check.{Epochs, Holder, Loss, Members, Once, Progress, Stored, Transfers, Writes}
+  alias Chaos.Check.Health
   alias Chaos.{History, Round}
 
   @doc "Returns the violations, oldest first."
@@ -11,7 +12,7 @@ defmodule Chaos.Checker do
           violation <- check.check(own),
           do: violation
 
-    per_run = Enum.flat_map([Members, Progress, Stored, Transfers], & &1.check(history))
+    per_run = Enum.flat_map([Members, Progress, Stored, Transfers, Health], & &1.check(history))
     Enum.sort_by(per_child ++ per_run ++ idle_children_spared(history), & &1.at)
   end
 

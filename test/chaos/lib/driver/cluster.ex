@@ -32,6 +32,14 @@ defmodule Chaos.Cluster do
     _class, reason -> {:error, reason}
   end
 
+  @doc "Runs a request through the member, and records whether it got an answer."
+  def record_outcome(member, id, request, answered?) do
+    began = Journal.now()
+    result = request.()
+    Journal.record(:outcome, member: member, id: id, began: began, ok?: answered?.(result))
+    result
+  end
+
   def status(member), do: call(member, :supervisorring, :status, [])
 
   @doc "Runs a command of `ringnode` against the member. Returns `:ok`, or its output and status."

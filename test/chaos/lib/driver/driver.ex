@@ -13,6 +13,7 @@ defmodule Chaos.Driver do
     System.put_env("CHAOS_C_NODES_FIRST", "#{plan[:c_nodes_first]}")
     everyone = plan.members ++ Enum.flat_map(plan.rounds, &Round.newcomers/1)
     Network.create(everyone ++ Enum.flat_map(plan.rounds, &Round.targets(&1, [:hang_client])))
+    Chaos.HealthSamples.start(everyone)
     File.mkdir!("machines")
     {_, 0} = System.cmd("mount", ~w(-t tmpfs none machines))
 

@@ -6,7 +6,7 @@ defmodule Chaos.LastingFaults do
   @returns_within_ms 10_000
 
   @spec types() :: [atom()]
-  def types, do: [:broken_links, :read_errors, :busy_states]
+  def types, do: [:broken_links, :read_errors, :busy_states, :lost_replies]
 
   @spec inject(map()) :: term()
   def inject(%{type: :broken_links, links: links}) do
@@ -23,6 +23,8 @@ defmodule Chaos.LastingFaults do
 
   def inject(%{type: :read_errors, members: members, count: count}),
     do: Enum.each(members, &Machine.set(&1, failing_reads: count))
+
+  def inject(%{type: :lost_replies}), do: :ok
 
   def inject(%{type: :busy_states}) do
     load = fn -> with [] <- Cluster.call(:a, Heavy, :load, [], :infinity), do: :ok end
@@ -55,6 +57,13 @@ defmodule Chaos.LastingFaults do
 
     Process.sleep(5000)
     Pulses.expect_replies(members, round.members, 2000)
+  end
+
+  # No member has a fault, and the server is idle, so only its caller can know.
+  def watch(_plan, %{events: [%{type: :lost_replies, members: [caller]}]}) do
+    arguments = [Elixir.Pulses, :silent, {:reply_after, 3_600_000}, 5000]
+    call = fn -> Cluster.call(caller, :supervisorring, :call, arguments, 10_000) end
+    for _ <- 1..6, do: Cluster.record_outcome(caller, :silent, call, &(&1 == :ok))
   end
 
   def watch(plan, round), do: MachineFaults.watch(plan, round)

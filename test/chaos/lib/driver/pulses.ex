@@ -45,8 +45,10 @@ defmodule Chaos.Pulses do
 
   @doc "Makes a call with the default timeout."
   @spec call(atom(), term(), term()) :: term()
-  def call(caller, id, request),
-    do: Cluster.call(caller, Supervisorring, :call, [Pulses, id, request], 10_000)
+  def call(caller, id, request) do
+    call = fn -> Cluster.call(caller, Supervisorring, :call, [Pulses, id, request], 10_000) end
+    Cluster.record_outcome(caller, id, call, &(&1 == :ok))
+  end
 
   @doc "Expects two more ticks of each member's pulse, and their arrival at the others."
   @spec expect_beats([atom()], pos_integer()) :: :ok | :stalled

@@ -15,7 +15,7 @@ defmodule Chaos.Scenarios do
   def names(:durable, :postgres), do: [:power_cut, :stop_all, :wrong_clock, :backup]
   def names(:durable, :embedded), do: names(:durable, :postgres) ++ [:old_disk | @disk_faults]
   def names(:isolation, _store), do: Chaos.BadParties.types()
-  def names(:lasting, :postgres), do: [:broken_links, :busy_states]
+  def names(:lasting, :postgres), do: [:broken_links, :busy_states, :lost_replies]
 
   def names(:lasting, :embedded),
     do: names(:lasting, :postgres) ++ [:read_errors, :failed_syncs, :torn_writes]
@@ -130,8 +130,8 @@ defmodule Chaos.Scenarios do
     [watched(empty, [event(:stop, [away]), errors])]
   end
 
-  defp rounds(:failed_syncs, empty),
-    do: [watched(empty, [event(:failed_syncs, [Enum.random(empty.members)])])]
+  defp rounds(type, empty) when type in [:failed_syncs, :lost_replies],
+    do: [watched(empty, [event(type, [Enum.random(empty.members)])])]
 
   # A slow sync makes it likely that a write is open when the power fails.
   defp rounds(:torn_writes, %{members: members} = empty) do

@@ -14,6 +14,7 @@ defmodule Chaos.Supervisor.Driver do
     :rand.seed(:exsss, plan.seed)
     Journal.record(:plan, plan: plan)
     Network.create(~w(a b c e f g x)a)
+    Chaos.HealthSamples.start(~w(a b c e f g x)a)
     File.mkdir!("list")
     Pool.set_condition(:sound)
     Requests.start_oracle()
@@ -99,6 +100,7 @@ defmodule Chaos.Supervisor.Driver do
           do: id
 
     run = run |> change.() |> await()
+    Requests.call_children(Nodes.of_kind(run.ring, [:beam, :c_node]))
 
     for %{id: id} = it <- settle(run), id in kept do
       Journal.record(:state, id: id, member: it.member, value: it.value, expected: run.since)

@@ -26,7 +26,10 @@ defmodule Chaos.Supervisor.Judge do
   def history(records) do
     upset = for %{type: :upset} = span <- records, do: span.from..span.at
 
-    for {text, record} <- Enum.flat_map(records, &finding/1) ++ resurrections(records),
+    all = &Enum.filter(records, fn record -> record.type == &1 end)
+    health = Chaos.Check.Health.judge(all.(:health), all.(:outcome), [], [])
+
+    for {text, record} <- Enum.flat_map(records, &finding/1) ++ resurrections(records) ++ health,
         record.type == :stall or not Enum.any?(upset, &(record.at in &1)),
         do: {text, record}
   end

@@ -75,6 +75,17 @@ defmodule Chaos.Supervisor.Requests do
     for {id, argument} <- wanted, do: Pool.add(Cell.spec(id, Cell, argument))
   end
 
+  @doc "Calls some children by id through each member. Only the check of health judges the results."
+  def call_children(members) do
+    for member <- members, {id, _argument} <- Enum.take(wanted(), 3) do
+      call = fn ->
+        Cluster.call(member, :supervisorring, :call, [Pool, id, :read, 5000], @timeout_ms)
+      end
+
+      spawn_link(Cluster, :record_outcome, [member, id, call, &(not match?({:error, _}, &1))])
+    end
+  end
+
   def probe_dead_pids(beams) do
     functions = Stream.cycle([:ensure_started, :start_child, :which_children, :whereis])
 

@@ -131,6 +131,10 @@ add_executable(client_tests client/client_test.cpp)
 target_link_libraries(client_tests PRIVATE sr_program GTest::gtest)
 target_compile_options(client_tests PRIVATE -O0)
 
+add_executable(chaos_client chaos/client.cpp)
+target_link_libraries(chaos_client PRIVATE sr_program)
+target_compile_options(chaos_client PRIVATE -O0)
+
 add_subdirectory(compiler)
 add_subdirectory(fuzz)
 add_subdirectory(io)

@@ -1,9 +1,14 @@
 # Real nodes under faults, with a checker of their history. test/chaos/README.md lists the options.
 
-.PHONY: chaos chaos-kills deploys test-chaos test-deploys test-upgrade
+.PHONY: chaos chaos-client chaos-kills deploys test-chaos test-deploys test-upgrade
 
 # A checkout that BUILT names is tested as it is.
 chaos chaos-kills deploys test-chaos test-deploys test-upgrade: $(if $(BUILT),,erl)
+
+chaos: $(if $(filter lasting,$(CLASS)),chaos-client)
+test-chaos: chaos-client
+chaos-client: configure-tests
+	@cmake --build $(BUILD) -j $(JOBS) --target chaos_client
 
 chaos: ## inject faults into real nodes, with fresh seeds
 	@JOBS=$(JOBS) test/chaos/run.sh chaos

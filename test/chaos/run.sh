@@ -104,6 +104,12 @@ case ${1:-} in
       exit
     fi
     require_store chaos
+    CHAOS_CLIENT=$(realpath -m "${BUILD:-$root/_build/release}/test/chaos_client")
+    export CHAOS_CLIENT
+    if [ "${CLASS:-}" = lasting ] && [ ! -x "$CHAOS_CLIENT" ]; then
+      echo "The class lasting needs a C++ client: run 'make chaos-client'." >&2
+      exit 2
+    fi
     workers=$(compile_workers "$built" ledger)
     cli chaos "$built" "$workers"
     ;;

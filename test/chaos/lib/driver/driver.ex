@@ -12,7 +12,8 @@ defmodule Chaos.Driver do
     Journal.record(:plan, plan: plan)
     System.put_env("CHAOS_C_NODES_FIRST", "#{plan[:c_nodes_first]}")
     everyone = plan.members ++ Enum.flat_map(plan.rounds, &Round.newcomers/1)
-    Network.create(everyone ++ Enum.flat_map(plan.rounds, &Round.targets(&1, [:hang_client])))
+    hung = Enum.flat_map(plan.rounds, &Round.targets(&1, [:hang_client]))
+    Network.create(everyone ++ hung ++ Chaos.Clients.nodes(plan))
     Chaos.HealthSamples.start(everyone)
     File.mkdir!("machines")
     {_, 0} = System.cmd("mount", ~w(-t tmpfs none machines))
@@ -59,6 +60,7 @@ defmodule Chaos.Driver do
     Await.placement(plan, members)
     Await.replies(first, Enum.map(plan.children, &%{&1 | writers: :all}), :call)
     Pulses.start(plan)
+    Chaos.Clients.start(plan)
     settle(plan, members)
   end
 

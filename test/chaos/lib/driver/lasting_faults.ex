@@ -1,6 +1,6 @@
 defmodule Chaos.LastingFaults do
   @moduledoc "Injects broken links, read errors and busy large states, and demands service."
-  alias Chaos.{Await, Cluster, Heavy, Machine, MachineFaults, Network, Pulses, Round}
+  alias Chaos.{Await, Clients, Cluster, Heavy, Machine, MachineFaults, Network, Pulses, Round}
 
   @serves_within_ms 15_000
   @returns_within_ms 10_000
@@ -47,6 +47,7 @@ defmodule Chaos.LastingFaults do
       if served? and linked?(ready, event), do: :ok, else: ready
     end)
 
+    if ready != [], do: Clients.expect_replies(round.members)
     Pulses.expect_replies(ready, round.members, event.watch_ms)
   end
 
@@ -57,6 +58,7 @@ defmodule Chaos.LastingFaults do
 
     Process.sleep(5000)
     Pulses.expect_replies(members, round.members, 2000)
+    Clients.expect_replies(round.members)
   end
 
   # No member has a fault, and the server is idle, so only its caller can know.
@@ -66,7 +68,10 @@ defmodule Chaos.LastingFaults do
     for _ <- 1..6, do: Cluster.record_outcome(caller, :silent, call, &(&1 == :ok))
   end
 
-  def watch(plan, round), do: MachineFaults.watch(plan, round)
+  def watch(plan, %{events: [fault | _]} = round) do
+    MachineFaults.watch(plan, round)
+    Clients.expect_replies(round.members -- fault.members)
+  end
 
   @doc "Demands the recovery, once the links work and the members have been started."
   @spec recover(map(), struct()) :: term()

@@ -4,21 +4,36 @@
 %% VM.
 -module(supervisorring_key).
 
--export([has_digest/1, check_id/1, digest/2]).
+-export([has_digest/1, check_id/1, check_idempotency_key/1, digest/2]).
 
 -type format() :: 25 | 26.
+-type checked() :: ok | {error, {unsupported_term, Cause :: binary()}}.
 
 -define(MAX_MAP_SIZE, 32).
 -define(MAX_DEPTH, 250).
 %% The port program refuses an id that is nested so deeply, or has a map more deeply inside.
 -define(MAX_ID_DEPTH, 9900).
 -define(MAX_MAP_DEPTH, 256).
+%% No store can work with larger ones. cnode/otp/term/extent.h has the same.
+-define(MAX_ID_MIB, 32).
+-define(MAX_IDEMPOTENCY_KEY_MIB, 64).
 
 %% Returns an error for an id that no member can place.
--spec check_id(term()) -> ok | {error, {unsupported_term, Cause :: binary()}}.
+-spec check_id(term()) -> checked().
 check_id(Id) ->
-    try check_id(Id, 1)
+    try check_id(Id, 1), check_size("id", Id, ?MAX_ID_MIB)
     catch throw:Cause -> {error, {unsupported_term, Cause}}
+    end.
+
+-spec check_idempotency_key(term()) -> checked().
+check_idempotency_key(Key) -> check_size("idempotency key", Key, ?MAX_IDEMPOTENCY_KEY_MIB).
+
+check_size(What, Term, MiB) ->
+    case erlang:external_size(Term) =< MiB bsl 20 of
+        true -> ok;
+        false ->
+            Cause = io_lib:format("the ~s is refused, since it is larger than ~b MiB", [What, MiB]),
+            {error, {unsupported_term, iolist_to_binary(Cause)}}
     end.
 
 check_id(Map, _Depth) when map_size(Map) > ?MAX_MAP_SIZE ->

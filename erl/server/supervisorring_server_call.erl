@@ -91,13 +91,14 @@ new_call(Sup, Id, Request, Timeout, Options) ->
                   #{'$inner' := {_, _, OfCppServer}} -> OfCppServer;
                   #{} -> supervisorring_context:blocked()
               end,
-    check_id(Id),
+    require(supervisorring_key:check_id(Id)),
     check_cycle(Blocked, {Sup, Id}),
     Call = #call{sup = Sup, id = Id, key = make_ref(), expires = Expires, keep = Expires,
                  save = maps:get(consistent, Options, false), is_alone = true, request = Request,
                  blocked = Blocked, timeout = Timeout, until = now_ms() + Timeout},
     case Options of
         #{idempotency_key := Key} ->
+            require(supervisorring_key:check_idempotency_key(Key)),
             supervisorring_context:keyed_call(Expires),
             Call#call{key = {key, Key}, save = true, is_alone = false,
                       keep = max(Expires, Now + maps:get(keep_key, Options, ?KEEP_KEY_MS))};
@@ -113,11 +114,8 @@ inner({Key, 0}, _Receipt, Call) ->
 inner({Key, Keep}, Receipt, #call{expires = Expires} = Call) ->
     Call#call{key = Key, keep = max(Keep, Expires), receipt = Receipt}.
 
-check_id(Id) ->
-    case supervisorring_key:check_id(Id) of
-        ok -> ok;
-        {error, Reason} -> fail(Reason)
-    end.
+require(ok) -> ok;
+require({error, Reason}) -> fail(Reason).
 
 check_cycle([Target | _] = Cycle, Target) -> fail({call_cycle, Cycle ++ [Target]});
 check_cycle([_ | Blocked], Target) -> check_cycle(Blocked, Target);

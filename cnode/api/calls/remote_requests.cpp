@@ -115,7 +115,7 @@ class RemoteCall final : public AtHost {
       return ask_once(context, "call", {supervisor(), id(), message(), timeout});
     }
     if (!request_) request_.emplace(context, message(), settings_);
-    if (const auto cycle = request_->cycle(supervisor(), id())) return fail(context, *cycle);
+    if (const auto refusal = request_->refusal(supervisor(), id())) return fail(context, *refusal);
     const auto place = remote_.place(child());
     if (!place || !context.is_connected(place->pid.node()))
       activate(context, [this](ProcessContext& own, const Term& pid) { enter(own, pid.node()); });

@@ -23,8 +23,8 @@ class ServerCall final : public RetriedCall {
 
   void started(ProcessContext& context) override {
     request_.emplace(context, arguments_[2], settings_);
-    if (const auto cycle = request_->cycle(arguments_[0], arguments_[1]))
-      return fail(context, *cycle);
+    if (const auto refusal = request_->refusal(arguments_[0], arguments_[1]))
+      return fail(context, *refusal);
     RetriedCall::started(context);
   }
 

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "otp/term/extent.h"
 #include "supervisorring/any_duration.h"
 #include "worker/server/wall_time.h"
 
@@ -102,7 +103,12 @@ ServerRequest::ServerRequest(ProcessContext& context, Term request, const CallSe
   }
 }
 
-std::optional<Term> ServerRequest::cycle(const Term& supervisor, const Term& id) const {
+std::optional<Term> ServerRequest::refusal(const Term& supervisor, const Term& id) const {
+  if (const auto cause = larger_than(kMaxIdMiB, measure(id)))
+    return unsupported_term("the id is refused, since " + *cause);
+  if (const auto cause = larger_than(kMaxIdempotencyKeyMiB, measure(key_)))
+    return unsupported_term("the idempotency key is refused, since " + *cause);
+
   const auto servers = blocked_.elements();
   const Term target = tuple(supervisor, id);
   std::vector<Term> cycle(std::ranges::find(servers, target), servers.end());

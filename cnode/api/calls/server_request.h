@@ -38,8 +38,9 @@ class ServerRequest {
 
   ServerRequest(ProcessContext&, Term request, const CallSettings&);
 
-  // Returns {call_cycle, Servers} if that server waits for this very call.
-  std::optional<Term> cycle(const Term& supervisor, const Term& id) const;
+  // Returns why the request must not be sent: its id or key is too large, or that server waits for
+  // this very call.
+  std::optional<Term> refusal(const Term& supervisor, const Term& id) const;
   Term next_message();
   // The last message has reached no process, so the next one is no repeat of it.
   void undelivered() { --sent_; }

@@ -50,6 +50,7 @@ TermExtent measure(const Term& term) {
       case TermType::big_integer:
         extent.integer_bytes = std::max(extent.integer_bytes, next.magnitude().size());
         break;
+      case TermType::bitstring: extent.binary_bytes += next.bytes().size(); break;
       case TermType::fun:
       case TermType::record: add_encoded(extent, next.bytes(), outer.size()); break;
       default: break;
@@ -67,6 +68,11 @@ std::optional<std::string> beyond_some_otp(const TermExtent& extent) {
   if (extent.has_record) return "it contains a native record, which needs OTP 29";
   if (extent.integer_bytes <= kMaxIntegerBytes) return std::nullopt;
   return "it contains an integer of more than " + std::to_string(kMaxIntegerBytes) + " bytes";
+}
+
+std::optional<std::string> larger_than(std::size_t mebibytes, const TermExtent& extent) {
+  if (extent.elements + extent.binary_bytes <= mebibytes << 20) return std::nullopt;
+  return "it is larger than " + std::to_string(mebibytes) + " MiB";
 }
 
 Term unsupported_term(const std::string& cause) {

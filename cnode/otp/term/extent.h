@@ -16,11 +16,15 @@ namespace supervisorring {
 inline constexpr std::size_t kMaxSharedDepth = kMaxTermDepth - 100;
 // OTP 27 and later hold no larger integer.
 inline constexpr std::size_t kMaxIntegerBytes = 524'280;
+// No store can work with larger ids and idempotency keys. supervisorring_key.erl has the same.
+inline constexpr std::size_t kMaxIdMiB = 32;
+inline constexpr std::size_t kMaxIdempotencyKeyMiB = 64;
 
 struct TermExtent {
   std::size_t depth = 0;
   std::size_t elements = 0;       // of all tuples, lists and maps
   std::size_t integer_bytes = 0;  // of the largest integer that does not fit 64 bits
+  std::size_t binary_bytes = 0;   // of all binaries outside closures and native records
   bool has_record = false;
 };
 
@@ -30,6 +34,7 @@ TermExtent measure(const Term& term);
 // Each returns the cause as a clause that begins with "it", or nullopt if the term fits.
 std::optional<std::string> too_deep_to_share(const TermExtent& extent);
 std::optional<std::string> beyond_some_otp(const TermExtent& extent);
+std::optional<std::string> larger_than(std::size_t mebibytes, const TermExtent& extent);
 
 // Returns {unsupported_term, Cause}, the reason with which a request fails.
 Term unsupported_term(const std::string& cause);

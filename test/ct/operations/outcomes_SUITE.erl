@@ -16,7 +16,7 @@ groups() ->
     Both = [a_restore_uses_the_operators_pause, an_exact_restore_ends_running_handlers,
             all_listings_have_the_same_ids],
     [{embedded, [what_the_guides_teach_stays_ok, a_blank_option_is_none, a_blank_flag_is_none,
-                 a_wrong_pipe_is_refused_at_once | Both] ++
+                 a_huge_id_or_key_is_refused, a_wrong_pipe_is_refused_at_once | Both] ++
           [explain_finds_what_the_status_names, a_limit_announces_itself,
            work_that_keeps_failing_is_reported, the_http_port_shows_no_state]},
      {postgres, Both ++ [a_locked_table_is_reported]}].
@@ -111,6 +111,21 @@ a_limit_announces_itself(Config) ->
         Await("^$")
     end),
     ?assertNotEqual([], dropin_kit:lines(proplists:get_value(member, Config), "has reached 76%")).
+
+a_huge_id_or_key_is_refused(Config) ->
+    each(Config, lasting, fun({Sup, _} = Id) ->
+        Huge = fun(MiB) -> <<0:((MiB bsl 20) + 1)/unit:8>> end,
+        Refusal = fun(Target, Key) ->
+            Arguments = [Sup, Target, {run, [{add, 1}]}, [{idempotency_key, Key}]],
+            try erpc:call(supervisorring:find(Sup, Id), supervisorring, call, Arguments)
+            %% Common Test would take minutes to print the arguments.
+            catch exit:{exception, {Reason, _}} -> {unsupported_term, Cause} = Reason, Cause
+            end
+        end,
+        assert_has(Refusal(Huge(32), key), "the id .* larger than 32 MiB"),
+        assert_has(Refusal(Id, Huge(64)), "the idempotency key .* larger than 64 MiB"),
+        ?assertEqual(0, run(Id, []))
+    end).
 
 the_http_port_shows_no_state(_Config) ->
     Port = free_port:reserve(),

@@ -134,11 +134,16 @@ class Replicas {
     return all;
   }
 
+  // The member's messages, and those to it, take half of that time.
+  void set_round_trip(const Member& member, Duration time) { one_way_[member] = time / 2; }
+
   // A message and a transaction each take up to one turn.
   static constexpr Duration kTurn = milliseconds(5);
   void advance(Duration time) {
     for (const Instant until = now + time; now < until;) {
       now += kTurn;
+      for (; !delayed_.empty() && delayed_.begin()->first <= now; delayed_.erase(delayed_.begin()))
+        enqueue(delayed_.begin()->second.first, delayed_.begin()->second.second);
       for (auto& [link, messages] : links) deliver(link, messages);
       for (auto& [name, node] : nodes) {
         if (!node.replica || node.hangs) continue;
@@ -155,8 +160,14 @@ class Replicas {
 
  private:
   void step(const Member& name) {
-    for (const auto& [to, message] : at(name).step(now).sends)
-      if (links.contains({name, to})) links[{name, to}].push_back(encode(*message));
+    for (const auto& [to, message] : at(name).step(now).sends) {
+      const Duration delay = std::max(one_way_[name], one_way_[to]);
+      if (delay == Duration::zero()) enqueue({name, to}, encode(*message));
+      else delayed_.emplace(now + delay, std::pair(Link(name, to), encode(*message)));
+    }
+  }
+  void enqueue(const Link& link, const std::string& bytes) {
+    if (links.contains(link)) links[link].push_back(bytes);
   }
   void deliver(const Link& link, std::deque<std::string>& messages) {
     Node& to = nodes[link.second];
@@ -178,6 +189,8 @@ class Replicas {
   }
 
   std::int64_t writers_ = 0, views_ = 0;
+  std::map<Member, Duration> one_way_;
+  std::multimap<Instant, std::pair<Link, std::string>> delayed_;
 };
 
 struct ThreeReplicas : ::testing::Test, Replicas {

@@ -76,9 +76,15 @@ void Outbox::remind(Instant now) {
   if (!barriers_.empty() && !gathered_since_) gathered_since_ = now;
 }
 
+// The disks of a majority take the place of the memory of all if the write waits for them anyway,
+// or if a member that hangs would stop it.
+bool Outbox::majority_suffices() const {
+  return !group_.voters.empty() && (lags_ || group_.sync_disks > 0);
+}
+
 // Tells whether those on whom a write waits have answered the last message.
 bool Outbox::is_answered() const {
-  if (lags_)
+  if (majority_suffices())
     return of_majorities(round_, [](const Peer& peer) { return peer.confirmed; }) == round_;
   return std::ranges::all_of(group_.others, [this](const Member& member) {
     const Peer* const peer = peers_.heard(member);
@@ -185,9 +191,7 @@ void Outbox::commit(Instant now) {
   const Sequence own = disk_.synced().of(writer_);
   lags_ =
       !group_.voters.empty() && !unconfirmed_.empty() && now - unconfirmed_.front().at >= kLagTime;
-  // A member that hangs must not stop the writes. The disks of a majority then take the place of
-  // the memory of all.
-  if (lags_) {
+  if (majority_suffices()) {
     const Sequence by_majority = of_majorities(
         disk_.state() == DiskState::none ? 0 : own,
         [](const Peer& peer) { return peer.status->disk == DiskState::none ? 0 : peer.synced; });
@@ -231,7 +235,7 @@ std::vector<Member> Outbox::awaited() const {
 
 std::optional<Instant> Outbox::next_timeout() const {
   if (gathered_since_) return *gathered_since_ + kGatherChanges;
-  if (lags_ || group_.voters.empty() || unconfirmed_.empty()) return std::nullopt;
+  if (majority_suffices() || group_.voters.empty() || unconfirmed_.empty()) return std::nullopt;
   return unconfirmed_.front().at + kLagTime;
 }
 

@@ -3,8 +3,8 @@
 // A write commits in one of two ways:
 //   1. Every member of the view has it, and the disks of a quorum are less than kMaxUnsyncedTime
 //      behind. With `sync` or after require_sync(), they have synced it.
-//   2. While a member lags, a strict majority of each set of voters has synced it, and has said so
-//      in this member's view.
+//   2. With `sync`, or while a member lags, a strict majority of each set of voters has synced it,
+//      and has said so in this member's view.
 // Writes commit in their order.
 //
 // A member may therefore lack a committed write. A barrier passes when a majority has answered a
@@ -71,6 +71,7 @@ class Outbox {
   };
 
   void cut();
+  bool majority_suffices() const;
   bool is_answered() const;
   void transmit();
   void commit(Instant now);

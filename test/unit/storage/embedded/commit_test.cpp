@@ -51,6 +51,26 @@ TEST_F(Commits, WithSyncDoNotWaitForTheDiskOfAMinority) {
   EXPECT_TRUE(commits("a", put("a", "k", "1"), 5 * kTurn));
 }
 
+TEST_F(Commits, WithSyncDoNotWaitForAFarMemberWhoseBarrierStillSeesThem) {
+  sync_disks = 2;
+  form({"a", "b", "c"});
+  set_round_trip("c", milliseconds(80));
+  for (int i = 1; i <= 20; ++i)
+    ASSERT_TRUE(commits("a", put("a", "k", std::to_string(i)), 5 * kTurn));
+  ASSERT_NE(get("c", "k"), "20");
+
+  const Round barrier = at("c").barrier(now);
+  ASSERT_TRUE(run_until([&] { return at("c").outbox().passed() >= barrier; }, milliseconds(90)));
+  EXPECT_EQ(get("c", "k"), "20");
+}
+
+TEST_F(Commits, WithoutSyncWaitForAFarMember) {
+  set_round_trip("c", milliseconds(80));
+  const Sequence write = put("a", "k", "1");
+  EXPECT_FALSE(commits("a", write, milliseconds(75)));
+  EXPECT_TRUE(commits("a", write, 3 * kTurn));
+}
+
 TEST_F(Commits, CountOnlyTheDisksOfVotersTowardAQuorum) {
   at("a").set_group({.view = ViewId{1},
                      .others = {"b", "c"},

@@ -11,6 +11,17 @@ Duration pause_of_first_copy(bool has_changed, Duration page) {
   return has_changed ? std::min(kCopyPauseFactor * page, kLongestCopyPause) : Duration::zero();
 }
 
+// Pages grow for as long as that hardly makes them slower. So they fill a long link, and keep the
+// nodes' threads busy for about a round trip at most.
+std::size_t growth_of_snapshot(const Peer& peer, const Page& page, Duration took) {
+  if (peer.quickest_page < kFarPage || peer.quickest_page > kAwaitPage) return 1;
+  // On a narrow link, a larger page holds up all other messages, so it is seldom tried again.
+  constexpr std::int64_t kPagesPerTrial = 16;
+  if (peer.growth == 1 && page.from != Key{} && page.id % kPagesPerTrial != 0) return 1;
+
+  return took < peer.quickest_page * 5 / 3 ? 2 * peer.growth : (peer.growth + 1) / 2;
+}
+
 // A source that is behind its own horizon has records that do not show which versions they have
 // replaced. Its clock shows that only later, so the pages so far then have to be read again.
 bool continues_delta(Peer& peer, const Page& page) {
@@ -126,7 +137,10 @@ void CatchUp::fetch(const Member& member, Peer& peer, Instant now) {
     peer.delta = {};
     peer.left = SIZE_MAX;
     peer.growth = 1;
+    peer.quickest_page = kPageIsLost;
   }
+  // The growth of a delta does not carry over to the snapshot that replaces it.
+  if (needs_snapshot() && !header.snapshot) peer.growth = 1;
   peer.request = Peer::Request{++requests_, now};
   peers_.send(member, Fetch{requests_, header.clock, peer.delta,
                             header.snapshot ? header.snapshot->next : Key{}, needs_snapshot(),
@@ -158,8 +172,10 @@ void CatchUp::received(const Member& member, Peer& peer, const Page& page, Insta
   if (!progress_) progress_.emplace();
   progress_->source = member;
   if (page.is_snapshot) {
-    peer.growth = 1;
     const auto& snapshot = copy_.header().snapshot;
+    peer.quickest_page = std::min(peer.quickest_page, took);
+    peer.growth =
+        snapshot ? std::min(growth_of_snapshot(peer, page, took), limits_.max_snapshot_growth) : 1;
     progress_->copied = snapshot ? std::min(snapshot->records, page.total) : page.total;
     progress_->total = page.total;
     return;

@@ -33,6 +33,8 @@ inline constexpr Duration kPageIsLost = std::chrono::seconds(20);
 // of the time that a page has taken.
 inline constexpr int kCopyPauseFactor = 3;
 inline constexpr Duration kLongestCopyPause = std::chrono::milliseconds(50);
+// A source is far if even its quickest page takes so long.
+inline constexpr Duration kFarPage = std::chrono::milliseconds(15);
 // A read of a damaged record waits so long for a good copy.
 inline constexpr Duration kAwaitRepair = std::chrono::seconds(3);
 // Replica::tick() is called this often.
@@ -52,6 +54,8 @@ struct Limits {
   std::size_t page_records = 1'024;
   // Pages grow up to this factor while the source changes faster than they are fetched.
   std::size_t max_page_growth = 64;
+  // Those of a snapshot grow up to this one while the round trip takes most of their time.
+  std::size_t max_snapshot_growth = 16;
   // A delta reads at least one segment of the history.
   std::int64_t segment_length = 512;
   // The cache holds the records of about 20,000 active servers.

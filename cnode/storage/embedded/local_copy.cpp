@@ -192,9 +192,11 @@ void LocalCopy::fill_snapshot(Page& page, const Fetch& fetch) {
   page.is_snapshot = true;
   page.from = fetch.snapshot_from;
   page.total = header().records;
+  const std::size_t growth = std::clamp<std::size_t>(fetch.growth, 1, limits_.max_snapshot_growth);
+  const std::size_t count = growth * limits_.page_records;
   std::size_t bytes = 0;
-  for (const RecordPtr& record : table_.from(page.from, limits_.page_records + 1)) {
-    if (bytes >= limits_.page_bytes || page.records.size() == limits_.page_records)
+  for (const RecordPtr& record : table_.from(page.from, count + 1)) {
+    if (bytes >= growth * limits_.page_bytes || page.records.size() == count)
       return void(page.next = record->key);
     bytes += page.records.emplace_back(load(*record, fetch.clock)).loaded_bytes();
   }

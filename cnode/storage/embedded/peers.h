@@ -4,6 +4,7 @@
 #include <deque>
 #include <map>
 
+#include "storage/embedded/limits.h"
 #include "storage/embedded/messages.h"
 #include "supervisorring/time.h"
 
@@ -77,6 +78,7 @@ struct Peer {
   DeltaCursor delta;
   std::optional<Clock> behind_horizon;  // The source had this clock when it was so in this delta.
   std::size_t left = 0, growth = 1;
+  Duration quickest_page = kPageIsLost;  // of this snapshot
   bool has_more_pages = false;
 
   void drop_first_change() {

@@ -17,11 +17,11 @@ sim::SimClusterOptions options_with(std::optional<std::chrono::milliseconds> pas
           .passivate_after = passivate_after};
 }
 
-// The copy from a@h1 to b@h2 takes 20 seconds.
+// The copy from a@h1 to b@h2 takes 25 seconds. Each request meanwhile waits for one of its pages.
 void begin_copy(sim::SimCluster& cluster) {
   cluster.start("a@h1");
   cluster.advance(seconds(2));
-  std::vector<Term> records(4'000);
+  std::vector<Term> records(5'000);
   for (std::size_t i = 0; i < records.size(); ++i)
     records[i] = tuple(atom("state"), tuple(atom("archive"), Term::unsigned_integer(i)),
                        binary(std::string(500, '.')));

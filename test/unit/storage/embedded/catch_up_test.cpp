@@ -26,6 +26,17 @@ TEST_F(CatchingUp, IsANamedStateWithProgress) {
   EXPECT_EQ(contents("d"), contents("a")) << "it was on the disk by then";
 }
 
+TEST_F(CatchingUp, TakesEightyPagesFromAFarSourceInTenRoundTrips) {
+  fill("a", 80 * static_cast<int>(limits.page_records));
+  const Duration round_trip = milliseconds(80);
+  start("d");
+  set_round_trip("d", round_trip);
+  connect("d", "a");
+
+  ASSERT_TRUE(run_until([&] { return at("d").has_copied_from("a"); }, 10 * round_trip));
+  EXPECT_EQ(contents("d"), contents("a"));
+}
+
 TEST_F(CatchingUp, ResumesAfterAKillAndFromAnotherSource) {
   copy_half_to("d");
   start("d");

@@ -45,7 +45,7 @@
                    :: supervisorring_deadline:t()}).
 
 -define(SWEEP_MS, 1000).
-%% Only 64 children are paused at a time. After a grace has passed in vain while this many were,
+%% Only few children are paused at a time. After a grace has passed in vain while this many were,
 %% the next ones are short, so that thousands still move within seconds.
 -define(CROWD, 16).
 -define(SHORT_GRACE_MS, 25).

@@ -68,7 +68,7 @@ void Source::advance(Handoff& handoff, Instant now) {
 // In a merge the target has paused its instance already, so that is never queued.
 bool Source::admit_or_queue(Handoff& handoff, Instant now) {
   if (handoff.admitted) return true;
-  const bool has_room = queued_.empty() && admitted_ < most_paused(now);
+  const bool has_room = queued_.empty() && admitted_ < window_.size(now);
   if (has_room || handoff.plan.purpose == Purpose::merge) {
     admit(handoff, now);
     return true;
@@ -81,16 +81,12 @@ bool Source::admit_or_queue(Handoff& handoff, Instant now) {
 
 void Source::admit(Handoff& handoff, Instant now) {
   handoff.admitted = now;
-  ++admitted_;
+  handoff.crowd = ++admitted_;
   admitted_at_ = now;
 }
 
-std::size_t Source::most_paused(Instant now) const {
-  return now < pauses_are_short_until_ ? 2 * max_paused_ : max_paused_;
-}
-
 void Source::admit_queued(Instant now) {
-  const std::size_t most = most_paused(now);
+  const std::size_t most = window_.size(now);
   if (admitted_ > most / 2 && now - admitted_at_ < kWaveInterval) return;
   for (; !queued_.empty() && admitted_ < most; queued_.pop_front()) {
     const auto found = handoffs_.find(queued_.front());
@@ -269,9 +265,9 @@ void Source::finish(Handoff& handoff, Instant now) {
   outcomes_.back().cut_replies = handoff.owes_replies && !handoff.failed;
   awaiting_replies_.erase(plan.id);
   if (handoff.admitted) {
+    if (handoff.failed) window_.failed(now);
+    else window_.succeeded({now - *handoff.admitted, std::max(handoff.crowd, admitted_)}, now);
     --admitted_;
-    const bool was_short = !handoff.failed && now - *handoff.admitted < kShortPause;
-    pauses_are_short_until_ = was_short ? now + kShortPause : now;
   }
   handoffs_.erase(outcomes_.back().id);
 }

@@ -41,6 +41,7 @@
 #include <unordered_set>
 
 #include "otp/util/ordered_table.h"
+#include "placement/handoff/pause_window.h"
 #include "placement/handoff/protocol.h"
 #include "storage/interface/saved_states.h"
 
@@ -49,7 +50,6 @@ namespace supervisorring::handoff {
 // No further state is sent to a member while this many bytes wait for its answer. It is below the
 // backlog at which a connection stops reading.
 inline constexpr std::size_t kMaxBytesInFlight = 4u << 20;
-inline constexpr Duration kShortPause = std::chrono::milliseconds(100);
 // Handoffs proceed in waves, so that their steps share messages. The next wave begins when half of
 // the last one is done, or after this time, so that slow handoffs hold up no others.
 inline constexpr Duration kWaveInterval = std::chrono::milliseconds(50);
@@ -102,7 +102,8 @@ class Source {
 
   void set_migrate_timeout(Duration timeout) { migrate_timeout_ = timeout; }
   void set_saved_states(SavedStates* saved) { saved_ = saved; }
-  void limit_paused(std::size_t most) { max_paused_ = most; }
+  PauseWindow& window() { return window_; }
+  const PauseWindow& window() const { return window_; }
   // No server waits for its deferred replies beyond this time.
   void limit_reply_waits(Instant until) { reply_waits_end_ = until; }
 
@@ -174,6 +175,7 @@ class Source {
     Phase phase = Phase::offered;
     std::optional<Instant> deadline = {};
     std::optional<Instant> admitted = {};  // since then it counts as paused
+    std::size_t crowd = 0;                 // so many were paused by then
     std::optional<Instant> replies_awaited_since = {};
     bool paused = false, stopped = false;
     bool has_repeated_offer = false;  // and the target has not answered that
@@ -200,7 +202,6 @@ class Source {
   void advance(Handoff&, Instant now);
   bool admit_or_queue(Handoff&, Instant now);
   void admit(Handoff&, Instant now);
-  std::size_t most_paused(Instant now) const;
   bool may_await_replies(const Handoff&, Instant now) const;
   void await_replies(Handoff&, Instant now);
   void end_reply_wait(Handoff&);
@@ -234,8 +235,9 @@ class Source {
   std::unordered_map<Term, std::size_t> bytes_in_flight_;  // by target
   std::unordered_set<Term> awaiting_replies_;              // the ids in that phase
   Instant reply_waits_end_ = Instant::max();
-  std::size_t max_paused_ = kMaxPaused, admitted_ = 0;
-  Instant admitted_at_{}, pauses_are_short_until_{};
+  PauseWindow window_;
+  std::size_t admitted_ = 0;
+  Instant admitted_at_{};
   std::vector<Outcome> outcomes_;
 };
 

@@ -135,7 +135,10 @@ void ChildManager::ring_changed(std::shared_ptr<const Ring> up, std::shared_ptr<
     starts_.forget_waiting();
     retries_.limit_pause(kLastRetryOfLeaver, now);
   }
-  if (status_.is_leaving && !leaving) handoffs_.source().limit_reply_waits(Instant::max());
+  if (status_.is_leaving && !leaving) {
+    handoffs_.source().limit_reply_waits(Instant::max());
+    handoffs_.source().window().end_leave();
+  }
   status_.is_settled = settled;
   status_.is_leaving = leaving;
   if (!status_.is_settled && !status_.is_leaving) children_.forget_owners();

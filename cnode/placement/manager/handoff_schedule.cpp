@@ -16,7 +16,8 @@ void HandoffSchedule::begin_view() {
 std::size_t HandoffSchedule::most_handoffs() const {
   const bool all_have_to_go = !members_.nobody() && !members_.ring()->has(members_.self());
   const std::size_t starts = all_have_to_go ? max_starts_ * members_.ring()->size() : 0;
-  return std::clamp(starts, kMaxMovesInFlight, kMaxMovesOfLeaver);
+  return std::max(std::clamp(starts, kMaxMovesInFlight, kMaxMovesOfLeaver),
+                  source_.window().of_leaver());
 }
 
 std::size_t HandoffSchedule::room_for_moves(Instant now) const {

@@ -18,8 +18,7 @@ namespace supervisorring {
 
 // More handoffs at once shorten a join, but hold each call to a moving child for longer.
 inline constexpr std::size_t kMaxMovesInFlight = 64;
-// Bounds the candidates of a member that is drained or leaves. handoff::kMaxPaused bounds how many
-// of its children are paused meanwhile.
+// Bounds the candidates of a member that is drained or leaves, unless its PauseWindow is larger.
 inline constexpr std::size_t kMaxMovesOfLeaver = 512;
 
 class HandoffSchedule {

@@ -26,7 +26,7 @@ void ManagerProcess::started(ProcessContext& context) {
         std::make_unique<ChildManager>(sup_->name, context.node_name(), context.random() >> 2);
   sup_->manager->handoffs().source().set_migrate_timeout(parts_.settings.migrate_timeout());
   sup_->manager->starts().set_limit(parts_.settings.max_starts());
-  sup_->manager->handoffs().source().limit_paused(parts_.settings.max_paused);
+  sup_->manager->handoffs().source().window().set_base(parts_.settings.max_paused);
   sup_->manager->handoffs().schedule().set_rate(&parts_.move_rate);
   sup_->manager->share_rings(parts_.ring.rings());
   if (first) sup_->saved = parts_.store.states_of(sup_->name);

@@ -82,10 +82,12 @@ void SuperSup::handle_prepare_leave(ProcessContext& context, const Term& from) {
       if (sup->runs()) announce_termination(context, parts_.peers, sup->name);
   leavers_.push_back({from, context.time().now + parts_.leave.timeout});
   // The other half of the time is for the handoffs themselves.
-  for (const auto& [name, sup] : parts_.supervisors)
-    if (sup->manager)
-      sup->manager->handoffs().source().limit_reply_waits(context.time().now +
-                                                          parts_.leave.timeout / 2);
+  for (const auto& [name, sup] : parts_.supervisors) {
+    if (!sup->manager) continue;
+    handoff::Source& source = sup->manager->handoffs().source();
+    source.limit_reply_waits(context.time().now + parts_.leave.timeout / 2);
+    source.window().begin_leave(context.time().now);
+  }
   check_leave(context);
 }
 

@@ -6,7 +6,7 @@ namespace {
 
 class HandoffQueue : public testing::Test {
  protected:
-  HandoffQueue() { source.limit_paused(4); }
+  HandoffQueue() { source.window().set_base(4); }
 
   // Begins handoffs 1 to `last`. With start_first, a current member starts their candidates.
   void begin(int last, Order order = Order::start_first, Peer peer = Peer::current) {
@@ -77,6 +77,33 @@ TEST_F(HandoffQueue, TwiceAsManyArePausedOnlyWhilePausesAreShort) {
   now += kShortPause;
   for (const int id : {2, 3, 4, 5, 6}) complete(id);
   EXPECT_EQ(paused(), "10");
+}
+
+TEST_F(HandoffQueue, ALeaverPausesAsManyAsALongPauseAllows) {
+  source.window().begin_leave(now);
+  begin(20);
+  EXPECT_EQ(paused(), "1234");
+  now += kLongestPause / 2;
+  complete(1);
+  EXPECT_EQ(paused(), "56789");
+
+  now += 2 * kLongestPause;
+  complete(9);
+  EXPECT_EQ(source.window().size(now), 4U);
+}
+
+TEST_F(HandoffQueue, ALeaverWithSomeShortPausesHurriesOnlyAfterAWhile) {
+  PauseWindow& window = source.window();
+  window.begin_leave(now);
+  window.succeeded({kShortPause / 2, 4}, now);
+  window.succeeded({kShortPause, 4}, now);
+  EXPECT_EQ(window.size(now), 4U);
+
+  now += kLeaverHurriesAfter;
+  window.succeeded({kShortPause, 4}, now);
+  EXPECT_EQ(window.size(now), 4 * kMaxWindowGrowth);
+  window.end_leave();
+  EXPECT_EQ(window.size(now), 4U);
 }
 
 TEST_F(HandoffQueue, AMergeIsNotQueuedSinceTheTargetHasPausedItsInstance) {

@@ -1,5 +1,5 @@
-// Delivery: the dispatcher's work on one queue whose first row is due. It fires a timer, delivers
-// messages, or lets receipts go. docs/internals/messages.md has the steps and their invariants.
+// Delivery: the dispatcher's work on one queue whose first row is due. It is the base of
+// TimerFiring, MessageDelivery and ReceiptCheck. docs/internals/messages.md has their invariants.
 //
 // Every step is guarded, so a delivery may be abandoned, or run beside another one for its queue.
 #pragma once
@@ -58,53 +58,43 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
         length_(queue.length),
         mandate_(std::move(mandate)),
         done_(std::move(done)) {}
+  virtual ~Delivery() = default;
+  Delivery(const Delivery&) = delete;
+  Delivery& operator=(const Delivery&) = delete;
 
   // `confirmed` is the start of a write that the server had committed before it listed the queue.
-  void start(ProcessContext&, WallMs confirmed);
+  // This class only parks the row, which is for a dead letter that has become due.
+  virtual void start(ProcessContext&, WallMs confirmed);
 
- private:
-  using Step = void (Delivery::*)(ProcessContext&, const ServerAnswer&);
-  ServerAccess::Then next(Step);
+ protected:
+  // Returns a continuation that keeps this delivery alive, and takes the step unless it has been
+  // abandoned.
+  template <class Self>
+  ServerAccess::Then next(void (Self::*step)(ProcessContext&, const ServerAnswer&)) {
+    return
+        [this, step, alive = shared_from_this()](ProcessContext& own, const ServerAnswer& answer) {
+          if (is_abandoned()) end_turn(own);
+          else (static_cast<Self*>(this)->*step)(own, answer);
+        };
+  }
   bool is_current() const { return mandate_() == Mandate::current; }
   bool is_abandoned() const { return mandate_() == Mandate::abandoned; }
-  enum class Party : std::uint8_t { own, target };
+
+  struct Party {
+    Term server;
+    Term* pid;  // It is a field of this delivery, and follows the server.
+    std::optional<WallMs> as_of = {};
+  };
   // The request must run no handler, since it may be sent again.
-  void ask(ProcessContext&, Party, const Term& request, Step, int activations = 0);
-  void ask_own(ProcessContext&, const MessageRow& guard, std::vector<Term> operations, Step);
+  void ask(ProcessContext&, const Party&, const Term& request, const ServerAccess::Then&,
+           int activations = 0);
+  void ask_own(ProcessContext&, const Term& guard, std::vector<Term> operations,
+               const ServerAccess::Then&);
   void conclude(ProcessContext&, std::vector<Term> operations);
   void concluded(ProcessContext&, const ServerAnswer&);
-  Term burial(ProcessContext&, const Term& callback, const Term& bytes, const Term& source,
-              const RetryPolicy&);
-  void report_burial(ProcessContext&, const Term& server) const;
-
-  bool is_timer() const { return kind_of_queue(rows_[0].queue) == RowKind::timer; }
-  void try_suspect(ProcessContext&, std::int64_t marks);
-  void mark(ProcessContext&, std::int64_t marks);
-  void end_turn(ProcessContext&);
-
-  Term after_firing(ProcessContext&) const;
-  void fire(ProcessContext&);
-  void bury_timer(ProcessContext&, const Term& operation);
-  void fired(ProcessContext&, const ServerAnswer&);
-  void timer_buried(ProcessContext&, const ServerAnswer&);
-  void postpone_timer(ProcessContext&, const ServerAnswer& obstacle);
-
-  const Term& target() const { return rows_[0].queue[1]; }
-  Term in_turn(ProcessContext&, std::size_t index) const;
-  void target_activated(ProcessContext&, const ServerAnswer&);
-  void confirmed(ProcessContext&, const ServerAnswer&);
-  void deliver(ProcessContext&);
-  void delivered(ProcessContext&);
-  void bury_message(ProcessContext&, const ServerAnswer&);
-  void message_buried(ProcessContext&, const ServerAnswer&);
-  void acknowledge(ProcessContext&, const std::optional<ServerAnswer>& obstacle);
-  Term postponement(ProcessContext&, const ServerAnswer& obstacle) const;
-
-  void report_failure(ProcessContext&, const Term& reason, std::chrono::milliseconds pause) const;
-
-  void check_receipts(ProcessContext&);
-  void sender_checked(std::size_t index, ProcessContext&, bool is_needed);
-  void add_receipt_change(ProcessContext&, Term operation);
+  virtual void end_turn(ProcessContext&) {}
+  // Returns the operation that puts the row off, if only a step of the clock has made it due.
+  std::optional<Term> correction_of(ProcessContext&, const MessageRow&) const;
 
   const Parts& parts_;
   ServerAccess& access_;
@@ -112,21 +102,11 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   Term pid_;
   std::vector<MessageRow> rows_;
   const std::size_t length_;
+  End end_ = End::changed;
+
+ private:
   const std::function<Mandate()> mandate_;
   const Done done_;
-  End end_ = End::changed;
-  Term crash_;  // the reason of the last attempt
-  DeadBody dead_;
-  std::vector<MessageRow> marked_;  // `rows_` as they are saved during the attempt of a suspect
-  Suspects::Turn turn_ = Suspects::Turn::none;
-
-  std::vector<Term> receipt_changes_;
-
-  WallMs confirmed_{};
-  Term target_pid_;  // the instance that runs the handler
-  bool is_cached_pid_ = false;
-  std::vector<ServerAnswer> answers_;  // by row
-  std::size_t unanswered_ = 0, delivered_ = 0;
 };
 
 }  // namespace supervisorring

@@ -8,7 +8,10 @@
 #include "cluster/member/peer_messages.h"
 #include "cluster/member/requests.h"
 #include "storage/interface/backup_record.h"
+#include "supervision/timers/message_delivery.h"
 #include "supervision/timers/peer_note.h"
+#include "supervision/timers/receipt_check.h"
+#include "supervision/timers/timer_firing.h"
 
 namespace supervisorring {
 namespace {
@@ -47,6 +50,17 @@ std::vector<DueQueue> queues_in(const Term& listing) {
   }
   if (!receipts.rows.empty()) queues.push_back(std::move(receipts));
   return queues;
+}
+
+template <class... Arguments>
+std::shared_ptr<Delivery> make_delivery(RowKind kind, Arguments&&... given) {
+  switch (kind) {
+    case RowKind::timer: return std::make_shared<TimerFiring>(std::forward<Arguments>(given)...);
+    case RowKind::message:
+      return std::make_shared<MessageDelivery>(std::forward<Arguments>(given)...);
+    case RowKind::receipt: return std::make_shared<ReceiptCheck>(std::forward<Arguments>(given)...);
+    default: return std::make_shared<Delivery>(std::forward<Arguments>(given)...);
+  }
 }
 
 }  // namespace
@@ -387,7 +401,8 @@ void Dispatcher::listed(ProcessContext& context, const WakeupPtr& wakeup, const 
 
 void Dispatcher::run_delivery(ProcessContext& context, const WakeupPtr& wakeup, DueQueue queue,
                               WallMs confirmed) {
-  const bool is_timer = kind_of_queue(queue.rows[0].queue) == RowKind::timer;
+  const RowKind kind = kind_of_queue(queue.rows[0].queue);
+  const bool is_timer = kind == RowKind::timer;
   if (is_timer && wakeup->timers == kTimersAtOnce) return void(wakeup->has_news = true);
   if (is_timer) ++wakeup->timers;
   std::vector<Term> names;
@@ -407,8 +422,7 @@ void Dispatcher::run_delivery(ProcessContext& context, const WakeupPtr& wakeup, 
     return wakeup->phase == Wakeup::Phase::over ? Delivery::Mandate::superseded
                                                 : Delivery::Mandate::current;
   };
-  std::make_shared<Delivery>(delivery_parts_, wakeup->server, wakeup->pid, std::move(queue),
-                             mandate, done)
+  make_delivery(kind, delivery_parts_, wakeup->server, wakeup->pid, std::move(queue), mandate, done)
       ->start(context, confirmed);
 }
 

@@ -1,0 +1,179 @@
+#include "supervision/timers/message_delivery.h"
+
+#include <algorithm>
+
+#include "otp/term/failure_summary.h"
+#include "supervision/timers/due_scanner.h"
+#include "supervision/timers/row_times.h"
+
+namespace supervisorring {
+namespace {
+
+// An unavailable target is tried for ever.
+constexpr RetryPolicy kUnavailableRetry{kMaxTimerMs, 50,
+                                        kLongestPostponement / std::chrono::milliseconds(1)};
+// By then a failover is over.
+constexpr std::int64_t kLoggedPostponement = 10;
+// Health hears of this one and all later ones. The postponements before it take 6 s.
+constexpr std::int64_t kReportedPostponement = 8;
+// A target that has so many requests of this member open gets no more, so calls still find room.
+constexpr std::size_t kMaxOpenDeliveries = 256;
+// An older write would leave the delivery too little of its life.
+constexpr Duration kConfirmationLasts = std::chrono::seconds(5);
+
+}  // namespace
+
+void MessageDelivery::start(ProcessContext& context, WallMs confirmed) {
+  if (const auto correction = correction_of(context, rows_[0]))
+    return conclude(context, {*correction});
+
+  // Each origin has a receipt of its own, so only its messages can guard each other's order.
+  const auto goes_apart = [origin = id_of_row(rows_[0]).origin](const MessageRow& row) {
+    return id_of_row(row).origin != origin || RowNotes::in(row.body).marks > 0;
+  };
+  rows_.erase(std::find_if(rows_.begin() + 1, rows_.end(), goes_apart), rows_.end());
+  confirmed_ = confirmed;
+
+  const auto cached = access_.recent_pid(context, target());
+  const bool is_suspect = parts_.suspects.marks_of(context, rows_[0]).has_value();
+  if (is_suspect) parts_.guard.suspect(target());
+  is_cached_pid_ = cached && !is_suspect;
+  if (is_cached_pid_) target_activated(context, {ServerAnswer::Kind::replied, *cached});
+  else parts_.guard.activate(context, target(), next(&MessageDelivery::target_activated));
+}
+
+// A fenced instance may list messages whose receipts are long gone, but it cannot write.
+void MessageDelivery::target_activated(ProcessContext& context, const ServerAnswer& answer) {
+  if (!is_current()) return concluded(context, {});
+  if (answer.kind != ServerAnswer::Kind::replied)
+    return acknowledge(context, ServerAnswer{.value = answer.value, .has_died = answer.has_died});
+  target_pid_ = answer.value;
+  if (const auto marks = parts_.suspects.marks_of(context, rows_[delivered_]))
+    return delivered_ == 0 ? try_suspect(context, *marks) : acknowledge(context, std::nullopt);
+  const WallMs now = wall_ms(context);
+  if (confirmed_ <= now && now < confirmed_ + kConfirmationLasts) return attempt(context);
+  confirm(context, {});
+}
+
+void MessageDelivery::missed_turn(ProcessContext& context) {
+  acknowledge(context, ServerAnswer{.value = atom("no_turn")});
+}
+
+Term MessageDelivery::in_turn(ProcessContext& context, std::size_t index) const {
+  const RowId id = id_of_row(rows_[index]);
+  const Term previous = index == delivered_ ? integer(0) : id_of_row(rows_[index - 1]).counter;
+  return tuple(atom("next"), ReceiptKey{server_, id.origin}.queue(), previous, id.counter,
+               to_term(wall_ms(context) + kReceiptIsKept));
+}
+
+void MessageDelivery::attempt(ProcessContext& context) {
+  if (access_.open_requests(target_pid_) >= kMaxOpenDeliveries)
+    return acknowledge(context, ServerAnswer{.value = atom("overloaded")});
+  answers_.resize(rows_.size());
+  unanswered_ = rows_.size() - delivered_;
+  for (std::size_t index = delivered_; index < rows_.size(); ++index) {
+    const Term job = tuple(atom("cast"), MessageBody::from(rows_[index].body).bytes);
+    access_.ask(context, target_pid_, table_change(in_turn(context, index), {}, job), confirmed_,
+                [this, alive = shared_from_this(), index](ProcessContext& own, const auto& answer) {
+                  answers_[index] = answer;
+                  if (--unanswered_ == 0) delivered(own);
+                });
+  }
+}
+
+// The requests may have overtaken each other, but the first of them is never early.
+void MessageDelivery::delivered(ProcessContext& context) {
+  end_turn(context);
+  if (is_abandoned()) return;
+  while (delivered_ < rows_.size() && answers_[delivered_].is("done")) ++delivered_;
+  if (delivered_ == rows_.size()) return acknowledge(context, std::nullopt);
+  const ServerAnswer answer = answers_[delivered_];
+  if (answer.is("early")) return attempt(context);
+  if (answer.kind == ServerAnswer::Kind::unavailable && !answer.has_died &&
+      std::exchange(is_cached_pid_, false))
+    return parts_.guard.activate(context, target(), next(&MessageDelivery::target_activated));
+  const auto message = MessageBody::from(rows_[delivered_].body);
+  if (answer.kind != ServerAnswer::Kind::failed ||
+      message.crashes + 1 < message.notes.retry.attempts)
+    return acknowledge(context, answer);
+  crash_ = answer.value;
+  begin_burial(context);
+}
+
+void MessageDelivery::begin_burial(ProcessContext& context) {
+  confirmed_ = wall_ms(context);  // The handler may have outlasted the last confirmation.
+  ask_own(context, rows_[delivered_].is_present(), {}, next(&MessageDelivery::bury_message));
+}
+
+void MessageDelivery::bury_message(ProcessContext& context, const ServerAnswer& confirmation) {
+  if (!confirmation.is("done")) return concluded(context, confirmation);
+  const auto message = MessageBody::from(rows_[delivered_].body);
+  const Term bury = burial(context, atom("cast"), message.bytes, tuple(atom("from"), server_),
+                           message.notes.retry);
+  ask(context, {target(), &target_pid_, confirmed_},
+      table_change(in_turn(context, delivered_), {bury}), next(&MessageDelivery::message_buried));
+}
+
+void MessageDelivery::message_buried(ProcessContext& context, const ServerAnswer& answer) {
+  if (!answer.is("done")) return acknowledge(context, answer);
+  report_burial(context, target());
+  ++delivered_;
+  acknowledge(context, std::nullopt);
+}
+
+// Erases what has been delivered, and postpones the next message if it has met an obstacle.
+void MessageDelivery::acknowledge(ProcessContext& context,
+                                  const std::optional<ServerAnswer>& obstacle) {
+  std::vector<Term> operations;
+  operations.reserve(delivered_ + 1);
+  for (std::size_t index = 0; index < delivered_; ++index)
+    operations.push_back(rows_[index].erase());
+  if (delivered_ == length_) end_ = End::drained;
+  // The erasure of a suspect or a dead letter must not get lost. An instance is on another member
+  // only for a while, so its erasure is saved at once too.
+  if (!obstacle && marked_.empty() && !has_buried() && pid_.node() == context.node_name()) {
+    if (is_abandoned()) return;
+    return access_.ask(context, pid_, table_change(atom("delivered"), operations), wall_ms(context),
+                       [this, alive = shared_from_this(), operations](ProcessContext& own,
+                                                                      const ServerAnswer& answer) {
+                         if (!answer.is("done")) conclude(own, operations);
+                         else if (!is_abandoned()) concluded(own, answer);
+                       });
+  }
+  const bool has_died = obstacle && obstacle->has_died;
+  if (has_died) parts_.suspects.instance_died(context);
+  // A later delivery may have added a mark, which this one must not overwrite.
+  if (has_died && !is_current()) return concluded(context, {});
+  if (has_died && !marked_.empty()) rows_ = std::exchange(marked_, {});
+  for (std::size_t index = delivered_; index < marked_.size(); ++index)
+    operations.push_back(rows_[index].update(rows_[index].due, rows_[index].body));
+  if (obstacle) operations.push_back(postponement(context, *obstacle));
+  conclude(context, std::move(operations));
+}
+
+Term MessageDelivery::postponement(ProcessContext& context, const ServerAnswer& obstacle) const {
+  const MessageRow& row = rows_[delivered_];
+  auto message = MessageBody::from(row.body);
+  auto delay = delay_asked_in(obstacle);
+  if (obstacle.kind == ServerAnswer::Kind::failed) {
+    delay = backoff_of(message.notes.retry, message.crashes++);
+    if (message.crashes >= kReportedCrash) report_failure(context, obstacle.value, *delay);
+  }
+  if (delay) {
+    message.notes = {message.notes.retry};
+  } else {
+    delay = backoff_of(kUnavailableRetry, message.postponements++);
+    message.notes.marks = parts_.suspects.marks_of(context, row);
+    if (obstacle.has_died) message.notes.marks = message.notes.marks.value_or(0);
+    if (message.postponements >= kReportedPostponement)
+      report_failure(context, obstacle.value, *delay);
+    if (message.postponements == kLoggedPostponement)
+      context.log(LogLevel::warning, "a message of " + server_text(server_) + " waits for " +
+                                         server_text(target()) + ": " +
+                                         failure_summary(obstacle.value));
+  }
+  message.notes.since = wall_ms(context);
+  return row.update(shifted(*message.notes.since, *delay), message.term());
+}
+
+}  // namespace supervisorring

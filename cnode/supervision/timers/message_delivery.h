@@ -1,0 +1,36 @@
+// MessageDelivery: offers a batch of one sender's messages to their target, in their order. Then it
+// erases those that have been handled, and postpones or buries the first one that has not.
+#pragma once
+
+#include "supervision/timers/handler_delivery.h"
+
+namespace supervisorring {
+
+class MessageDelivery final : public HandlerDelivery {
+ public:
+  using HandlerDelivery::HandlerDelivery;
+
+  void start(ProcessContext&, WallMs confirmed) override;
+
+ private:
+  void attempt(ProcessContext&) override;
+  void bury_suspect(ProcessContext& context) override { begin_burial(context); }
+  void missed_turn(ProcessContext&) override;
+  std::string subject() const override { return "a message to " + server_text(target()); }
+
+  const Term& target() const { return target_of_message(rows_.front()); }
+  Term in_turn(ProcessContext&, std::size_t index) const;
+  void target_activated(ProcessContext&, const ServerAnswer&);
+  void delivered(ProcessContext&);
+  void begin_burial(ProcessContext&);
+  void bury_message(ProcessContext&, const ServerAnswer&);
+  void message_buried(ProcessContext&, const ServerAnswer&);
+  void acknowledge(ProcessContext&, const std::optional<ServerAnswer>& obstacle);
+  Term postponement(ProcessContext&, const ServerAnswer& obstacle) const;
+
+  bool is_cached_pid_ = false;
+  std::vector<ServerAnswer> answers_;  // by row
+  std::size_t unanswered_ = 0, delivered_ = 0;
+};
+
+}  // namespace supervisorring

@@ -48,7 +48,7 @@
 -define(MAX_OUTBOX_BYTES, (2 * ?MAX_BACKLOG_BYTES)).
 -define(MAX_RECEIPT_BYTES, (12 * 1024 * 1024)).
 -define(LISTED_LANES, 128).
--define(LISTED_ROWS, 128).
+-define(LISTED_ROWS, 256).
 -define(BATCH_MS, 15000).
 
 %% Exits if a row has another format.

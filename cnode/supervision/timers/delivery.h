@@ -16,6 +16,7 @@
 #include "supervision/timers/sender_cache.h"
 #include "supervision/timers/server_access.h"
 #include "supervision/timers/suspects.h"
+#include "supervision/timers/target_windows.h"
 
 namespace supervisorring {
 
@@ -35,6 +36,7 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   using Done = std::function<void(ProcessContext&, End)>;
   struct Parts {
     ServerAccess& access;
+    TargetWindows& windows;
     SenderCache& senders;
     Suspects& suspects;
     ActivationGuard& guard;

@@ -95,9 +95,13 @@ Dispatcher::Dispatcher(const MemberSettings& settings, const MemberClocks& clock
       audit_(store, access_, clocks.history()),
       suspects_(peers, views),
       guard_(peers, views, access_, suspects_, faults),
-      delivery_parts_{access_,          senders_,
-                      suspects_,        guard_,
-                      clocks.history(), std::bind_front(&Dispatcher::report_dead_letter, this)} {}
+      delivery_parts_{access_,
+                      windows_,
+                      senders_,
+                      suspects_,
+                      guard_,
+                      clocks.history(),
+                      std::bind_front(&Dispatcher::report_dead_letter, this)} {}
 
 // ---- for operators ---------------------------------------------------------------------------
 
@@ -207,6 +211,7 @@ void Dispatcher::follow_placements(ProcessContext& context) {
 
 void Dispatcher::tick(ProcessContext& context) {
   suspects_.tick(context);
+  windows_.forget_idle(context.time().now);
   std::erase_if(held_, [&](const auto& each) { return each.second <= context.time().now; });
   follow_placements(context);
   if (placements_.empty()) return;

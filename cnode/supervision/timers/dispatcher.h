@@ -122,6 +122,7 @@ class Dispatcher final : public PeerTopic {
   const Supervisors& supervisors_;
   OwnerResolver& resolver_;
   ServerAccess access_;
+  TargetWindows windows_;
   SenderCache senders_;
   DueScanner scanner_;
   DueCensus census_;

@@ -16,10 +16,10 @@ constexpr RetryPolicy kUnavailableRetry{kMaxTimerMs, 50,
 constexpr std::int64_t kLoggedPostponement = 10;
 // Health hears of this one and all later ones. The postponements before it take 6 s.
 constexpr std::int64_t kReportedPostponement = 8;
-// A target that has so many requests of this member open gets no more, so calls still find room.
-constexpr std::size_t kMaxOpenDeliveries = 256;
 // An older write would leave the delivery too little of its life.
 constexpr Duration kConfirmationLasts = std::chrono::seconds(5);
+// One that has waited for room makes do with less, or each wait would cost a write.
+constexpr Duration kConfirmationOfWaiterLasts = std::chrono::seconds(20);
 
 }  // namespace
 
@@ -42,16 +42,20 @@ void MessageDelivery::start(ProcessContext& context, WallMs confirmed) {
   else parts_.guard.activate(context, target(), next(&MessageDelivery::target_activated));
 }
 
-// A fenced instance may list messages whose receipts are long gone, but it cannot write.
 void MessageDelivery::target_activated(ProcessContext& context, const ServerAnswer& answer) {
   if (!is_current()) return concluded(context, {});
   if (answer.kind != ServerAnswer::Kind::replied)
     return acknowledge(context, ServerAnswer{.value = answer.value, .has_died = answer.has_died});
   target_pid_ = answer.value;
+  offer(context, kConfirmationLasts);
+}
+
+// A fenced instance may list messages whose receipts are long gone, but it cannot write.
+void MessageDelivery::offer(ProcessContext& context, Duration confirmation_lasts) {
   if (const auto marks = parts_.suspects.marks_of(context, rows_[delivered_]))
     return delivered_ == 0 ? try_suspect(context, *marks) : acknowledge(context, std::nullopt);
   const WallMs now = wall_ms(context);
-  if (confirmed_ <= now && now < confirmed_ + kConfirmationLasts) return attempt(context);
+  if (confirmed_ <= now && now < confirmed_ + confirmation_lasts) return attempt(context);
   confirm(context, {});
 }
 
@@ -66,11 +70,33 @@ Term MessageDelivery::in_turn(ProcessContext& context, std::size_t index) const 
                to_term(wall_ms(context) + kReceiptIsKept));
 }
 
+// A suspect has its marks and its turn by now, and must not wait with them.
 void MessageDelivery::attempt(ProcessContext& context) {
-  if (access_.open_requests(target_pid_) >= kMaxOpenDeliveries)
+  if (parts_.windows.is_overloaded(target_pid_))
     return acknowledge(context, ServerAnswer{.value = atom("overloaded")});
+  if (!marked_.empty()) return send_batch(context);
+
+  const std::size_t room = parts_.windows.room(target_pid_);
+  if (room == 0)
+    return parts_.windows.wait(target_pid_,
+                               [this, alive = shared_from_this()](ProcessContext& own) {
+                                 if (!is_abandoned()) got_room(own);
+                               });
+  rows_.resize(std::min(rows_.size(), delivered_ + room));
+  send_batch(context);
+}
+
+// The instance may have moved or died meanwhile.
+void MessageDelivery::got_room(ProcessContext& context) {
+  if (!is_current()) return concluded(context, {});
+  is_cached_pid_ = true;
+  offer(context, kConfirmationOfWaiterLasts);
+}
+
+void MessageDelivery::send_batch(ProcessContext& context) {
   answers_.resize(rows_.size());
   unanswered_ = rows_.size() - delivered_;
+  batch_ = parts_.windows.open(target_pid_, unanswered_, context.time().now);
   for (std::size_t index = delivered_; index < rows_.size(); ++index) {
     const Term job = tuple(atom("cast"), MessageBody::from(rows_[index].body).bytes);
     access_.ask(context, target_pid_, table_change(in_turn(context, index), {}, job), confirmed_,
@@ -84,7 +110,10 @@ void MessageDelivery::attempt(ProcessContext& context) {
 // The requests may have overtaken each other, but the first of them is never early.
 void MessageDelivery::delivered(ProcessContext& context) {
   end_turn(context);
+  parts_.windows.close(batch_, context.time().now);
+  while (const auto waiter = parts_.windows.take_waiter(batch_.target)) waiter(context);
   if (is_abandoned()) return;
+
   while (delivered_ < rows_.size() && answers_[delivered_].is("done")) ++delivered_;
   if (delivered_ == rows_.size()) return acknowledge(context, std::nullopt);
   const ServerAnswer answer = answers_[delivered_];

@@ -21,6 +21,9 @@ class MessageDelivery final : public HandlerDelivery {
   const Term& target() const { return target_of_message(rows_.front()); }
   Term in_turn(ProcessContext&, std::size_t index) const;
   void target_activated(ProcessContext&, const ServerAnswer&);
+  void offer(ProcessContext&, Duration confirmation_lasts);
+  void got_room(ProcessContext&);
+  void send_batch(ProcessContext&);
   void delivered(ProcessContext&);
   void begin_burial(ProcessContext&);
   void bury_message(ProcessContext&, const ServerAnswer&);
@@ -29,6 +32,7 @@ class MessageDelivery final : public HandlerDelivery {
   Term postponement(ProcessContext&, const ServerAnswer& obstacle) const;
 
   bool is_cached_pid_ = false;
+  TargetWindows::Batch batch_;
   std::vector<ServerAnswer> answers_;  // by row
   std::size_t unanswered_ = 0, delivered_ = 0;
 };

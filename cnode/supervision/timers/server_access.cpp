@@ -131,16 +131,13 @@ void ServerAccess::ask(ProcessContext& context, const Term& pid, const Term& req
                        Then then) {
   const Term key = context.make_ref();
   const Term expires = to_term(as_of + kRequestLife);
-  ++open_[pid];
-  context.call(
-      pid, tuple(atom("$request"), key, expires, expires, atom("false"), request),
-      {kDeliveryTimeout},
-      [this, pid, key, then = std::move(then)](ProcessContext& own, const CallResult& result) {
-        if (--open_[pid] == 0) open_.erase(pid);
-        if (result.value.is_tagged("$served", 3) && result.value[1].is_pid())
-          own.send_noconnect(result.value[1], tuple(atom("$forget"), key));
-        then(own, read_served(result));
-      });
+  context.call(pid, tuple(atom("$request"), key, expires, expires, atom("false"), request),
+               {kDeliveryTimeout},
+               [key, then = std::move(then)](ProcessContext& own, const CallResult& result) {
+                 if (result.value.is_tagged("$served", 3) && result.value[1].is_pid())
+                   own.send_noconnect(result.value[1], tuple(atom("$forget"), key));
+                 then(own, read_served(result));
+               });
 }
 
 void ServerAccess::activate_and_ask(ProcessContext& context, const Term& server,
@@ -149,11 +146,6 @@ void ServerAccess::activate_and_ask(ProcessContext& context, const Term& server,
     if (pid.kind != ServerAnswer::Kind::replied) then(own, pid);
     else ask(own, pid.value, request, wall_ms(own), then);
   });
-}
-
-std::size_t ServerAccess::open_requests(const Term& pid) const {
-  const auto found = open_.find(pid);
-  return found == open_.end() ? 0 : found->second;
 }
 
 void ServerAccess::read(ProcessContext& context, const Term& server, Rows then,

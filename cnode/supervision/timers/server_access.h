@@ -69,7 +69,6 @@ class ServerAccess {
   void ask(ProcessContext&, const Term& pid, const Term& request, WallMs as_of, Then);
   static constexpr Duration kRequestLife = 2 * server::kClockSkew;
   void activate_and_ask(ProcessContext&, const Term& server, const Term& request, const Then&);
-  std::size_t open_requests(const Term& pid) const;
   // Reads the rows from the store, and activates nothing.
   void read(ProcessContext&, const Term& server, Rows, std::optional<RowKind> only = {}) const;
 
@@ -79,8 +78,7 @@ class ServerAccess {
   const Supervisors& supervisors_;
   OwnerResolver& resolver_;
   Store& store_;
-  std::unordered_map<Term, std::size_t> open_;  // by pid
-  std::unordered_map<Term, Term> recent_;       // by server
+  std::unordered_map<Term, Term> recent_;  // by server
   Instant recent_until_{};
 };
 

@@ -14,7 +14,7 @@ constexpr std::size_t kMaxBacklogBytes = 4U << 20, kMaxReceiptBytes = 12U << 20;
 // No target gets more of this than it leaves free, so one that is dead takes at most half.
 constexpr std::size_t kMaxOutboxBytes = 2 * kMaxBacklogBytes;
 // One answer to the dispatcher has at most so many queues, and so many rows of each.
-constexpr std::size_t kListedQueues = 128, kListedRows = 128;
+constexpr std::size_t kListedQueues = 128, kListedRows = 256;
 
 }  // namespace
 

@@ -6,7 +6,7 @@
 %% removing it suspends the caller while the connection is congested.
 -module(supervisorring_long_orders).
 
--export([call/5, erpc/5, run/6, await_run/3, connect/2, can_be_member/1, forget/1]).
+-export([call/5, call_after/5, erpc/5, run/6, await_run/3, connect/2, can_be_member/1, forget/1]).
 -export([watch/1, unwatch/1]).
 -export([run_once/4]).
 
@@ -32,6 +32,35 @@ gen_call(To, Request, Timeout) ->
         exit:{{nodedown, _Node}, _} -> {error, noconnection};
         exit:{Reason, {gen_server, call, _}} -> {error, Reason};
         exit:Reason -> {error, Reason}
+    end.
+
+%% A call whose request leaves after that of an earlier such call. It waits until it is cancelled.
+-spec call_after(Earlier :: pid() | none, pid(), id(), To :: pid(), Request :: term()) -> pid().
+call_after(Earlier, Owner, Id, To, Request) ->
+    answering(Owner, Id, fun() ->
+        await_sent(Earlier),
+        await_reply(gen_server:send_request(To, Request))
+    end).
+
+await_sent(none) ->
+    ok;
+await_sent(Earlier) ->
+    Alias = monitor(process, Earlier, [{alias, reply_demonitor}]),
+    Earlier ! {has_sent, Alias},
+    receive
+        Alias -> ok;
+        {'DOWN', Alias, _, _, _} -> ok
+    end.
+
+await_reply(Sent) ->
+    receive
+        {has_sent, Later} -> Later ! Later, await_reply(Sent);
+        Message ->
+            case gen_server:check_response(Message, Sent) of
+                {reply, Answer} -> {ok, Answer};
+                {error, {Reason, _Server}} -> {error, Reason};
+                no_reply -> await_reply(Sent)
+            end
     end.
 
 %% M:F(A...) at a node, this one too.

@@ -16,7 +16,9 @@
                  refs = #{} :: #{Ref :: term() => supervisorring_long_orders:watch()},
                  %% A call has a process, or an alias if the owner has made it itself.
                  calls = #{} :: #{Id :: term() => pid() | reference()},
-                 aliases = #{} :: #{reference() => Id :: term()}}).
+                 aliases = #{} :: #{reference() => Id :: term()},
+                 %% This process has got the latest saved message for another node.
+                 last_courier = none :: none | pid()}).
 -opaque orders() :: #orders{}.
 -export_type([orders/0]).
 
@@ -65,6 +67,12 @@ carry_out({exit_signal, Self, To, Reason}, _) ->
 carry_out({call, Id, To, {'$request', _, _, _, _, Inner} = Request, _Timeout}, Orders)
   when is_pid(To), node(To) =:= node(), element(1, Inner) =:= '$messages' ->
     call_directly(Id, To, Request, Orders);
+%% `Previous' is 0 in the first message of a batch.
+carry_out({call, Id, To, {'$request', _, _, _, _, {'$messages', {next, _, Previous, _, _}, _, _}}
+           = Request, _Timeout}, Orders) when is_pid(To) ->
+    Before = case Previous of 0 -> none; _ -> Orders#orders.last_courier end,
+    Pid = supervisorring_long_orders:call_after(Before, self(), call_id(Id, Orders), To, Request),
+    calling(Id, Pid, Orders#orders{last_courier = Pid});
 %% A thousand servers are asked at once, just when processes are scarce.
 carry_out({call, Id, To, '$last_use', _Timeout}, Orders) when is_pid(To), node(To) =:= node() ->
     call_directly(Id, To, '$last_use', Orders);

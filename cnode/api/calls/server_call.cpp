@@ -32,6 +32,7 @@ class ServerCall final : public RetriedCall {
   static constexpr Duration kFirstPause = std::chrono::milliseconds(2);
 
   RepeatableCalls& calls() const { return supervisors_.find(arguments_[0])->repeatable_calls; }
+  RecentPids& recent() const { return supervisors_.find(arguments_[0])->called_servers; }
 
   void attempt(ProcessContext& context) override {
     const auto owner = resolver_.owner_of(*supervisors_.find(arguments_[0]), arguments_[1]);
@@ -39,23 +40,38 @@ class ServerCall final : public RetriedCall {
       const auto place = child_digest(arguments_[0], arguments_[1], HashFormat::minor_version_2);
       return place ? again(context) : fail(context, unsupported_term("the id " + place.error()));
     }
+
+    // A handoff or a failover changes the owner, so the old instance gets no further call.
+    const auto cached = recent().find(arguments_[1], context.time().now);
+    if (cached && cached->node() == *owner.node) return call(context, *cached);
+
     calls().call(context, tuple(arguments_[0], *owner.node), tuple(atom("activate"), arguments_[1]),
                  left(context), [this](ProcessContext& own, const CallResult& answer) {
                    if (answer.ok && answer.value.is_tagged("ok", 2))
-                     return call(own, answer.value[1]);
+                     return activated(own, answer.value[1]);
                    if (answer.ok && answer.value.is_tagged("failed", 2))
                      return fail(own, answer.value[1]);
                    again(own);
                  });
   }
 
+  void activated(ProcessContext& context, const Term& pid) {
+    if (pid.is_pid() && pid.node() != context.node_name())
+      recent().add(arguments_[1], pid, context.time().now);
+    call(context, pid);
+  }
+
   void call(ProcessContext& context, const Term& pid) {
     calls().call(context, pid, request_->next_message(), left(context),
                  [this, pid](ProcessContext& own, const CallResult& answer) {
                    using Kind = ServerRequest::Verdict::Kind;
+                   // A read of a server that has been passivated is not to cost a write.
+                   if (!answer.ok && answer.value.is_atom("noproc")) request_->undelivered();
                    const auto [kind, value] = request_->read(own, answer);
+                   if (kind == Kind::reply) return finish(own, value);
+
+                   recent().erase(arguments_[1]);
                    if (kind == Kind::retry) again(own);
-                   else if (kind == Kind::reply) finish(own, value);
                    else fail(own, value);
                  });
   }

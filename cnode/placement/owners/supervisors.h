@@ -18,6 +18,7 @@
 #include "placement/manager/static_children.h"
 #include "placement/owners/beam_definitions.h"
 #include "placement/owners/owner_resolver.h"
+#include "placement/owners/recent_pids.h"
 #include "placement/owners/repeatable_calls.h"
 #include "placement/owners/router.h"
 #include "placement/stats/server_stats.h"
@@ -64,6 +65,7 @@ struct SupervisorState {
   std::unique_ptr<ChildManager> manager;
   Router router{*this};
   RepeatableCalls repeatable_calls;
+  RecentPids called_servers;       // by id, on other members
   std::uint64_t times_fenced = 0;  // as far as the manager has been told
   PostBox manager_box;
   // The manager is spawned, and the local supervisor may get requests before it has started.

@@ -12,9 +12,6 @@ namespace {
 constexpr Duration kActivationTimeout = std::chrono::seconds(10);
 // A handler may take long, and the dispatcher does not wait for this when a member fails.
 constexpr Duration kDeliveryTimeout = std::chrono::minutes(10);
-// Only busy servers gain from a cached pid, so the cache is small and is often emptied.
-constexpr Duration kPidIsRecent = std::chrono::seconds(10);
-constexpr std::size_t kMaxRecentPids = 4'096;
 
 bool is_sudden_death(const Term& reason) {
   for (const char* const orderly : {"noproc", "timeout", "normal", "shutdown", "killed"})
@@ -93,11 +90,7 @@ void ServerAccess::activate_on(ProcessContext& context, const Term& node, const 
     if (!result.ok) return then(own, {unavailable, value, was_alive && is_sudden_death(value)});
     if (value.is_tagged("failed", 2)) return then(own, {failed, value[1]});
     if (!value.is_tagged("ok", 2) || !value[1].is_pid()) return then(own, {unavailable, value});
-    if (own.time().now >= recent_until_ || recent_.size() == kMaxRecentPids) {
-      forget_pids();
-      recent_until_ = own.time().now + kPidIsRecent;
-    }
-    recent_.insert_or_assign(server, value[1]);
+    recent_.add(server, value[1], own.time().now);
     then(own, {replied, value[1]});
   };
   context.call(tuple(server[0], node), tuple(atom("activate"), server[1]), {kActivationTimeout},
@@ -121,9 +114,7 @@ void ServerAccess::find_owner(ProcessContext& context, const Term& server, const
 }
 
 std::optional<Term> ServerAccess::recent_pid(ProcessContext& context, const Term& server) const {
-  const auto found = recent_.find(server);
-  if (found == recent_.end() || context.time().now >= recent_until_) return std::nullopt;
-  return found->second;
+  return recent_.find(server, context.time().now);
 }
 
 // No request is sent twice under one key, so the server may forget each at once.

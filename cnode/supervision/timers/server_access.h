@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <unordered_map>
 #include <vector>
 
 #include "cluster/member/peers.h"
@@ -64,7 +63,7 @@ class ServerAccess {
   void activate_on(ProcessContext&, const Term& node, const Term& server, const Then&);
   // Returns the pid that a recent activate() has given. That instance may have ended since.
   std::optional<Term> recent_pid(ProcessContext&, const Term& server) const;
-  void forget_pids() { recent_ = decltype(recent_)(); }
+  void forget_pids() { recent_.clear(); }
   // The server refuses the request once kRequestLife has passed since `as_of`.
   void ask(ProcessContext&, const Term& pid, const Term& request, WallMs as_of, Then);
   static constexpr Duration kRequestLife = 2 * server::kClockSkew;
@@ -78,8 +77,7 @@ class ServerAccess {
   const Supervisors& supervisors_;
   OwnerResolver& resolver_;
   Store& store_;
-  std::unordered_map<Term, Term> recent_;  // by server
-  Instant recent_until_{};
+  RecentPids recent_;
 };
 
 }  // namespace supervisorring

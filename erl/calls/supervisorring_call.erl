@@ -13,7 +13,7 @@
 %% exits with {backoff, Reason} or {quarantined, Text} when the child cannot start.
 -module(supervisorring_call).
 
--export([call/4, cast/3, send/2, place/2, place_of/1, may_repeat/2]).
+-export([call/4, cast/3, send/2, place/2, place_of/1, may_repeat/2, relay/1]).
 
 -define(FIRST_PAUSE_MS, 10).
 -define(LAST_PAUSE_MS, 200).
@@ -208,11 +208,30 @@ find_on_demand(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
             catch exit:_NoOwner -> false
             end,
     case Owner =/= false andalso has_gate(Owner) of
-        true -> enter(Owner, {activate, make_ref(), supervisorring_places:borrower()}, Request);
+        true -> call_at_owner(Owner, Request);
         false when Owner =:= false -> activate(Request);
         false ->
             activated(supervisorring_on_demand:activate(Sup, Id, Owner, left(Request)), Request)
     end.
+
+call_at_owner(Owner, #request{sup = Sup, id = Id, what = {call, Message}} = Request) ->
+    Outcome = case lists:member(Owner, nodes(connected)) andalso give_up(Message) =/= [] of
+                  true -> supervisorring_first_call:call(Owner, {Sup, Id}, Message, left(Request));
+                  false -> {unsent, no_relay}
+              end,
+    case Outcome of
+        {reply, Reply} -> Reply;
+        {down, Pid, noproc} -> confirm_undelivered(Pid, noproc, Request), again(Request);
+        {down, _Pid, Why} -> exit({Why, {supervisorring, call, []}});
+        {unsent, no_relay} ->
+            enter(Owner, {activate, make_ref(), supervisorring_places:borrower()}, Request);
+        {unsent, none} -> activate(Request);
+        {unsent, Way} -> sent_on(Way, Request)
+    end.
+
+-spec relay(Args :: [term()]) -> supervisorring_first_call:outcome().
+relay([Key, Request, Caller, Borrower, Timeout]) ->
+    supervisorring_first_call:serve(Key, Request, Caller, Borrower, Timeout).
 
 has_gate(Node) ->
     case supervisorring_member:is_here() of
@@ -282,7 +301,6 @@ enter(Node, Ticket, #request{sup = Sup, id = Id} = Request) ->
         {go, Pid} -> to_process(Pid, Request, Leave);
         %% The server runs on another member.
         none when is_tuple(Ticket) -> activate(Request);
-        {failed, Reason} -> restart_or_exit(Reason, {not_started, Reason}, Request);
         Other -> sent_on(Other, Request)
     catch
         exit:{timeout, {gen_server, call, [Gate | _]} = Where} -> Leave(), exit({timeout, Where});
@@ -314,6 +332,8 @@ sent_on(none, #request{sup = Sup} = Request) ->
         true -> again(Request);
         false -> look(Request)
     end;
+sent_on({failed, Reason}, Request) ->
+    restart_or_exit(Reason, {not_started, Reason}, Request);
 sent_on(again, Request) ->
     again(Request);
 sent_on(full, _Request) ->

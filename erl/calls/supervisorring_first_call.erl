@@ -1,0 +1,65 @@
+%% Takes the gate's ticket and makes the call on a server's owner, for a caller on another node that
+%% knows no instance. The caller would need a round trip for each.
+-module(supervisorring_first_call).
+
+-export([call/4, serve/5]).
+
+%% `unsent' has the gate's answer, or `no_relay'. After `down', the request may have run.
+-type outcome() :: {reply, term()} | {down, pid(), Reason :: term()} | {unsent, Way :: term()}.
+-export_type([outcome/0]).
+
+%% Only a call that takes longer is worth the signals of a monitor of its caller.
+-define(PROMPT_MS, 1000).
+
+%% Exits if the outcome is unknown, so the request must be one that can be repeated.
+-spec call(Owner :: node(), supervisorring:child_name(), Request :: term(), timeout()) -> outcome().
+call(Owner, Key, Request, Timeout) ->
+    Args = [Key, Request, self(), supervisorring_places:borrower(), Timeout],
+    %% Release 0.6 would search its code path for this module at every call, but it has that one.
+    Relay = fun() -> erpc:call(Owner, supervisorring_call, relay, [Args]) end,
+    try supervisorring_step:run(Owner, Relay, Timeout, [down]) of
+        {ok, Outcome} -> Outcome;
+        {error, Why} -> exit({Why, {supervisorring, call, []}})
+    catch
+        error:{exception, undef, _} -> {unsent, no_relay};
+        error:{erpc, system_limit} -> {unsent, no_relay};
+        _:Why -> exit({Why, {supervisorring, call, []}})
+    end.
+
+%% Runs on the owner, in a process of its own.
+-spec serve(supervisorring:child_name(), Request :: term(), Caller :: pid(),
+            Borrower :: pid() | nobody, timeout()) -> outcome().
+serve(Key, Request, Caller, Borrower, Timeout) ->
+    Deadline = supervisorring_deadline:from_timeout(Timeout),
+    Ticket = {activate, make_ref(), Borrower},
+    try gen_server:call(supervisorring_gate, {enter, Key, Ticket}, Timeout) of
+        {go, Pid} -> call_as(Caller, Pid, Request, Deadline);
+        Way -> {unsent, Way}
+    catch
+        exit:_NoAnswer -> {unsent, again}
+    after
+        gen_server:cast(supervisorring_gate, {leave, Key, Ticket})
+    end.
+
+%% The handler sees the caller's pid in its `From'.
+-dialyzer({no_improper_lists, call_as/4}).
+call_as(Caller, Pid, Request, Deadline) ->
+    Alias = monitor(process, Pid, [{alias, reply_demonitor}]),
+    Pid ! {'$gen_call', {Caller, [alias | Alias]}, Request},
+    case await(Alias, Pid, min(supervisorring_deadline:left(Deadline), ?PROMPT_MS)) of
+        none ->
+            _ = monitor(process, Caller),
+            case await(Alias, Pid, supervisorring_deadline:left(Deadline)) of
+                none -> {down, Pid, timeout};
+                Late -> Late
+            end;
+        Outcome ->
+            Outcome
+    end.
+
+await(Alias, Pid, Timeout) ->
+    receive
+        {[alias | Alias], Reply} -> {reply, Reply};
+        {'DOWN', _OfServerOrCaller, _, _, Reason} -> {down, Pid, Reason}
+    after Timeout -> none
+    end.

@@ -153,7 +153,7 @@ send_uncached({Sup, Id} = Name, Message) ->
 cast_by_gate(Sup, Id, Request) ->
     Cast = #request{sup = Sup, id = Id, what = {cast, Request}, until = until(?CAST_IN_CALLER_MS)},
     try
-        search(Cast)
+        supervisorring_last_calls:searching(fun() -> cast_to_known(Cast) end)
     catch
         exit:{too_many_waiting_calls, _} ->
             logger:warning("supervisorring: a cast to ~tP of ~tp is dropped: too many wait for it",
@@ -167,6 +167,14 @@ cast_by_gate(Sup, Id, Request) ->
             Late = Cast#request{until = until(?CAST_TIMEOUT_MS), what = {late, Request}},
             _ = spawn(fun() -> try search(Late) catch _:_TooLate -> ok end end),
             ok
+    end.
+
+%% The gate beside a cached instance says so if the child is elsewhere by now.
+cast_to_known(#request{sup = Sup, id = Id} = Cast) ->
+    Pid = supervisorring_places:pid({Sup, Id}),
+    case is_pid(Pid) andalso supervisorring_liveness:is_known_up(node(Pid)) of
+        true -> cast_at_gate(node(Pid), Cast, fun find/1);
+        false -> find(Cast)
     end.
 
 %% On a member: for its clients, too.
@@ -255,7 +263,7 @@ activated(Pid, #request{sup = Sup, id = Id} = Request) ->
 find_at_owner(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
     Owner = owner(Request),
     Place = place_at(Owner, Request),
-    (How =:= call orelse Owner =:= node())
+    (How =:= call orelse Owner =:= node() orelse Owner =:= false)
         andalso supervisorring_places:learn({Sup, Id}, Place),
     go(Place, Request).
 
@@ -311,7 +319,7 @@ cast_at_gate(Node, #request{sup = Sup, id = Id, what = {_, Message}} = Request, 
     Gate = {supervisorring_gate, Node},
     Cast = {cast, {Sup, Id}, Message, now},
     try is_connected(Node, Request) andalso gen_server:call(Gate, Cast, left(Request)) of
-        ok -> ok;
+        ok -> supervisorring_liveness:replied(Node);
         false -> again(Request);
         Other -> sent_on(Other, Request)
     catch

@@ -4,7 +4,7 @@
 %% a client. So those cases are probed, by one process for all who wait, and only while they do.
 -module(supervisorring_liveness).
 
--export([new/0, sweep/0, status/1, is_silent_client/1, replied/1, ms_since_reply/1]).
+-export([new/0, sweep/0, status/1, is_known_up/1, is_silent_client/1, replied/1, ms_since_reply/1]).
 
 %% All but `up' have missed a ping. Another member still counts a `suspect' as up, and has declared
 %% one that is `down' so. No member has said anything about one that is `silent'.
@@ -53,6 +53,15 @@ status(Node) ->
                 true -> up;
                 false -> down
             end
+    end.
+
+%% Returns true if that member cannot have lost its children unnoticed. A client knows that only of
+%% one that has replied more recently than a failover takes.
+-spec is_known_up(node()) -> boolean().
+is_known_up(Node) ->
+    case supervisorring_ring:up() of
+        [] -> ms_since_reply(Node) < ?PING_MS;
+        Up -> lists:member(Node, Up)
     end.
 
 view() ->

@@ -20,7 +20,7 @@
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, 'handoff?'/0]).
 -export([which_children/1, count_children/1]).
--export([call/3, call/4, cast/3, stream/3, stream/4, explain/2, plan/1]).
+-export([call/3, call/4, cast/3, cast/4, stream/3, stream/4, explain/2, plan/1]).
 -export([stored/1, stored_ids/1]).
 -export([status/0, bootstrap/0, drain/0, drain/1, undrain/0, undrain/1, leave/0, leave/1]).
 -export([cordon/0, cordon/1, uncordon/0, uncordon/1]).
@@ -300,9 +300,14 @@ stored_ids(Sup) -> supervisorring_on_demand:stream_ids(Sup).
 %% @doc Sends a cast to the child on any node, at most once. It is held while the child starts or is
 %% handed off. Returns `:ok', also if there is no such child.
 %%
-%% It activates a server on demand.
+%% It activates a server on demand, and waits until the child's node has the cast.
 -spec cast(name(), id(), term()) -> ok.
 cast(Sup, Id, Request) -> supervisorring:cast(Sup, Id, Request).
+
+%% @doc Sends a cast with options. With `wait: false' it returns at once, as `GenServer.cast/2'
+%% does. One caller's casts and calls to the child keep their order.
+-spec cast(name(), id(), term(), [{wait, boolean()}]) -> ok.
+cast(Sup, Id, Request, Options) -> supervisorring:cast(Sup, Id, Request, Options).
 
 %% @doc Returns the values that a C++ child streams in answer to the request, as a lazy
 %% `Enumerable'. A slow consumer slows the child, and one that halts cancels the stream.

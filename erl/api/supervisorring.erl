@@ -9,7 +9,7 @@
 -module(supervisorring).
 
 -export([child_spec/1, start_link/1, start_link/3]).
--export([find/2, exec/3, exec/4, exec/5, call/3, call/4, cast/3, fold/5, fold/6]).
+-export([find/2, exec/3, exec/4, exec/5, call/3, call/4, cast/3, cast/4, fold/5, fold/6]).
 -export([start_child/2, start_children/2, terminate_child/2, delete_child/2, restart_child/2]).
 -export([ensure_started/2, remove_child/2, whereis/2, copy_list/1]).
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, is_handoff/0]).
@@ -230,14 +230,24 @@ stored_page(Sup, Cursor) -> supervisorring_lookup:ask_store(stored_page, [Sup, C
 %% @doc Sends a cast to the child on any node, at most once. It is held while the child starts or is
 %% handed off.
 %%
-%% It activates a server on demand.
+%% It activates a server on demand, and waits until the child's node has the cast.
 -spec cast(sup(), id(), Request :: term()) -> ok.
-cast(Sup, Id, Request) ->
+cast(Sup, Id, Request) -> cast(Sup, Id, Request, []).
+
+%% @doc Sends a cast with options. With `{wait, false}' it returns at once, as `gen_server:cast/2'
+%% does. One caller's casts and calls to the child keep their order.
+-spec cast(sup(), id(), Request :: term(), [{wait, boolean()}]) -> ok.
+cast(Sup, Id, Request, Options) ->
     case supervisorring_on_demand:may_be(Sup) of
         true -> supervisorring_callers:leave({Sup, Id});
         false -> ok
     end,
-    supervisorring_call:cast(Sup, Id, Request).
+    case supervisorring_typed:without_blanks(Options) of
+        [{wait, false}] -> supervisorring_call:cast_async(Sup, Id, Request);
+        Waits when Waits =:= []; Waits =:= [{wait, true}] ->
+            supervisorring_call:cast(Sup, Id, Request);
+        Bad -> error({supervisorring, {bad_option, Bad}, {expected, "wait: true or false"}})
+    end.
 
 %% @doc Folds over the values that a C++ child streams in answer to the request.
 -spec fold(sup(), id(), Request :: atom() | tuple(), fun((Value :: term(), Acc) -> Acc), Acc) ->

@@ -13,7 +13,7 @@
 %% exits with {backoff, Reason} or {quarantined, Text} when the child cannot start.
 -module(supervisorring_call).
 
--export([call/4, cast/3, send/2, place/2, place_of/1, may_repeat/2, relay/1]).
+-export([call/4, cast/3, cast_async/3, send/2, place/2, place_of/1, may_repeat/2, relay/1]).
 
 -define(FIRST_PAUSE_MS, 10).
 -define(LAST_PAUSE_MS, 200).
@@ -46,7 +46,7 @@
 call(Sup, Id, Request, Timeout) ->
     Call = #request{sup = Sup, id = Id, what = {call, Request}, until = until(Timeout)},
     try
-        case call_known({Sup, Id}, Request, Timeout) of
+        case call_known({Sup, Id}, Request, after_own_casts(Call, Timeout)) of
             {reply, Reply} -> Reply;
             {gone, Pid, Why} -> confirm_undelivered(Pid, Why, Call), search(Call);
             unknown -> search(Call)
@@ -54,6 +54,14 @@ call(Sup, Id, Request, Timeout) ->
     catch
         exit:{Reason, {Module, _, _}} when Module =:= gen_server; Module =:= supervisorring ->
             exit({Reason, {supervisorring, call, [Sup, Id, Request, Timeout]}})
+    end.
+
+%% Returns the time that is left.
+after_own_casts(#request{sup = Sup, id = Id} = Call, Timeout) ->
+    case supervisorring_cast_queue:await({Sup, Id}, Timeout) of
+        none -> Timeout;
+        done -> left(Call);
+        timeout -> exit({timeout, {supervisorring, call, []}})
     end.
 
 %% To find the owner takes longer than to find a child that has been called before.
@@ -115,6 +123,17 @@ may_repeat(Sup, Pid) ->
 %% for a child that does not run, a process of its own waits for it.
 -spec cast(supervisorring:sup(), supervisorring:id(), Request :: term()) -> ok.
 cast(Sup, Id, Request) ->
+    case supervisorring_cast_queue:await({Sup, Id}, ?CAST_IN_CALLER_MS) of
+        timeout -> cast_async(Sup, Id, Request);
+        _ -> cast_now(Sup, Id, Request)
+    end.
+
+-spec cast_async(supervisorring:sup(), supervisorring:id(), Request :: term()) -> ok.
+cast_async(Sup, Id, Request) ->
+    Deliver = fun(Next) -> cast_by_gate(Sup, Id, Next, ?CAST_TIMEOUT_MS) end,
+    supervisorring_cast_queue:cast({Sup, Id}, Request, Deliver).
+
+cast_now(Sup, Id, Request) ->
     case supervisorring_places:enter({Sup, Id}) of
         Pid when node(Pid) =:= node() ->
             gen_server:cast(Pid, Request),
@@ -150,8 +169,10 @@ send_uncached({Sup, Id} = Name, Message) ->
         end,
     Found.
 
-cast_by_gate(Sup, Id, Request) ->
-    Cast = #request{sup = Sup, id = Id, what = {cast, Request}, until = until(?CAST_IN_CALLER_MS)},
+cast_by_gate(Sup, Id, Request) -> cast_by_gate(Sup, Id, Request, ?CAST_IN_CALLER_MS).
+
+cast_by_gate(Sup, Id, Request, Timeout) ->
+    Cast = #request{sup = Sup, id = Id, what = {cast, Request}, until = until(Timeout)},
     try
         supervisorring_last_calls:searching(fun() -> cast_to_known(Cast) end)
     catch
@@ -260,11 +281,10 @@ activated(Pid, #request{sup = Sup, id = Id} = Request) ->
     supervisorring_places:learn({Sup, Id}, Place),
     case Place of undefined -> again(Request); _ -> go(Place, Request) end.
 
-find_at_owner(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
+find_at_owner(#request{sup = Sup, id = Id} = Request) ->
     Owner = owner(Request),
     Place = place_at(Owner, Request),
-    (How =:= call orelse Owner =:= node() orelse Owner =:= false)
-        andalso supervisorring_places:learn({Sup, Id}, Place),
+    supervisorring_places:learn({Sup, Id}, Place),
     go(Place, Request).
 
 %% `false': this node is a client.

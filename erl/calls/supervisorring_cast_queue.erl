@@ -1,0 +1,97 @@
+%% Casts for which the caller does not wait.
+%%
+%% Such a cast goes straight to an instance that a gate has lent. Otherwise a courier takes it, and
+%% all that follow until it has caught up. There is one for each caller and child, so a child that
+%% cannot be reached holds up no other. The caller's other requests to the child wait for it.
+-module(supervisorring_cast_queue).
+
+-export([new/0, cast/3, await/2]).
+
+%% Only the caller raises the count, and the courier ends when it has lowered it to 0.
+-record(queue, {key :: {Caller :: pid(), supervisorring:child_name()},
+                count = 0 :: non_neg_integer(),
+                courier = none :: none | pid()}).
+
+%% Delivers one cast, and waits until a gate has it.
+-type deliver() :: fun((Request :: term()) -> ok).
+
+%% Creates the table for the calling process.
+-spec new() -> ok.
+new() ->
+    ?MODULE = ets:new(?MODULE, [named_table, public, {keypos, #queue.key},
+                                {write_concurrency, true}]),
+    ok.
+
+%% A client that has not started the application has no table, and waits.
+-spec cast(supervisorring:child_name(), Request :: term(), deliver()) -> ok.
+cast(Name, Request, Deliver) ->
+    case courier(Name) =:= none andalso send_directly(Name, Request) of
+        true -> ok;
+        false ->
+            try enqueue(ets:whereis(?MODULE), Name, Request, Deliver)
+            catch error:badarg -> Deliver(Request)
+            end
+    end.
+
+%% Waits until the caller's earlier casts to the child have left.
+-spec await(supervisorring:child_name(), timeout()) -> none | done | timeout.
+await(Name, Timeout) ->
+    case courier(Name) of
+        none -> none;
+        Courier ->
+            Monitor = monitor(process, Courier),
+            receive {'DOWN', Monitor, _, _, _} -> done
+            after Timeout -> demonitor(Monitor, [flush]), timeout
+            end
+    end.
+
+%% The entry in the dictionary spares all other callers the look-up.
+courier(Name) ->
+    try get(?MODULE) =:= used andalso ets:lookup(?MODULE, {self(), Name}) of
+        [#queue{courier = Courier}] -> Courier;
+        _ -> none
+    catch
+        error:badarg -> none
+    end.
+
+%% The ticket makes a handoff or a passivation wait until the cast is in the mailbox.
+send_directly(Name, Request) ->
+    case supervisorring_places:enter(Name) of
+        undefined -> false;
+        Pid ->
+            IsSent = lends(node(Pid)) andalso
+                erlang:send(Pid, {'$gen_cast', Request}, [noconnect, nosuspend]) =:= ok,
+            supervisorring_places:leave(Name),
+            IsSent
+    end.
+
+lends(Node) ->
+    Node =:= node() orelse
+        supervisorring_places:knows_gate(Node) andalso supervisorring_liveness:is_known_up(Node).
+
+enqueue(Table, Name, Request, Deliver) ->
+    put(?MODULE, used),
+    Key = {self(), Name},
+    _ = case ets:update_counter(Table, Key, {#queue.count, 1}, #queue{key = Key}) of
+            1 ->
+                Callers = supervisorring_callers:own(),
+                New = spawn(fun() -> put('$callers', Callers), carry(Table, Key, Deliver) end),
+                ets:update_element(Table, Key, {#queue.courier, New});
+            _ -> true
+        end,
+    ets:lookup_element(Table, Key, #queue.courier) ! {?MODULE, Request},
+    ok.
+
+carry(Table, {_Caller, Name} = Key, Deliver) ->
+    Request = receive {?MODULE, Next} -> Next end,
+    _ = try send_directly(Name, Request) orelse Deliver(Request)
+        catch _:Reason ->
+            logger:warning("supervisorring: a cast to ~tP is dropped: ~tP", [Name, 10, Reason, 20])
+        end,
+
+    try ets:update_counter(Table, Key, {#queue.count, -1}) of
+        0 -> ets:delete_object(Table, #queue{key = Key, courier = self()});
+        _ -> carry(Table, Key, Deliver)
+    catch
+        error:badarg -> true
+    end.

@@ -96,6 +96,9 @@ class CallById : public Process {
     context.call(pid, request, {left(context)},
                  [this, leave, is_repeat](ProcessContext& own, const CallResult& served) {
                    leave(own);
+                   // A deferred reply comes bare once a step of the clock has made its call expire.
+                   if (served.ok && !served.value.is_tagged("$served", 3))
+                     return finish(own, served);
                    if (!served.ok || served.value[1].is_atom("late")) return again(own);
                    const Term &holder = served.value[1], &result = served.value[2];
                    if (holder.is_pid() && !is_repeat)

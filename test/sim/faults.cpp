@@ -167,6 +167,18 @@ void Scenario::refuse_pair() {
   at(time, [this, a, b] { cluster_.network().refuse(a, b, false); });
 }
 
+// In a fifth of the lives, one member is up to 80 ms away. It draws nothing, so that the other
+// seeds keep their lives.
+void Scenario::place_one_far() {
+  if (options_.seed % 5 != 2) return;
+
+  const std::uint64_t choice = options_.seed / 5;
+  const std::string far = names_[choice % names_.size()];
+  const Duration delay = milliseconds(10 + 5 * (choice % 7));
+  note("delay of " + short_name(far) + " and all others is " + in_ms(delay));
+  for (const std::string& other : all_but(far)) cluster_.network().set_delay(far, other, delay);
+}
+
 void Scenario::change_delays() {
   const std::string a = random_.one_of(names_), b = random_.one_of(all_but(a));
   const Duration delay =

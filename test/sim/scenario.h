@@ -253,6 +253,7 @@ class Scenario {
   void slow_one();
   void crash_children();
   void change_delays();
+  void place_one_far();
   void start(const std::string& name, Files files);
   void start_new();
   void restart_later(const std::string& name, Files files, Duration least, Duration most);

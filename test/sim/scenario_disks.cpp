@@ -39,6 +39,7 @@ std::vector<std::string> Scenario::bank_accounts() {
 void Scenario::live_with_disk_faults() {
   SimNetwork& network = cluster_.network();
   network.set_delay(random_.between(std::chrono::microseconds(100), milliseconds(2)));
+  place_one_far();
   for (const std::string& id : bank_accounts()) ledger_->counters.try_emplace(id);
   for (const std::string& name : names_) {
     start(name, Files::kept);

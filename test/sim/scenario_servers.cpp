@@ -37,6 +37,7 @@ using Why = std::optional<std::string>;
 void Scenario::live_servers() {
   SimNetwork& network = cluster_.network();
   network.set_delay(random_.between(std::chrono::microseconds(100), milliseconds(3)));
+  place_one_far();
   for (const std::string& name : names_) {
     start(name, Files::kept);
     pass(seconds(1));

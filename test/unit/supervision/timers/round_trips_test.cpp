@@ -1,0 +1,88 @@
+// The round trips of requests and saved messages, on three C nodes under `quorum`.
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "sim_cluster.h"
+#include "supervisorring/external_format.h"
+
+namespace supervisorring::round_trips_test {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+struct RoundTrips : testing::Test {
+  static constexpr const char *kCaller = "a@h1", *kOwner = "b@h2", *kThird = "c@h3";
+  static constexpr Duration kRoundTrip = milliseconds(80);
+
+  void SetUp() override {
+    cluster.start(kCaller);
+    for (const char* const member : {kOwner, kThird}) cluster.start(member, kCaller);
+    cluster.advance(seconds(15));
+    id = id_on(kOwner);
+  }
+
+  std::string id_on(const char* member) {
+    std::string found = "c";
+    while (cluster.owner(kCaller, found).value() != member) found += '1';
+    return found;
+  }
+  Term call(const std::string& server, const std::string& request) {
+    Term reply = cluster.rpc(
+        kCaller, "call",
+        {atom(sim::kSupervisor), atom(server), parse_term(request).value(), integer(5'000)});
+    EXPECT_TRUE(reply.is_int64() || reply.is_proper_list()) << to_text(reply);
+    return reply;
+  }
+  // The disks and the local work take less than one.
+  std::int64_t trips_of(const std::string& request) {
+    const Instant began = cluster.network().time().now;
+    call(id, request);
+    return (cluster.network().time().now - began) / kRoundTrip;
+  }
+
+  const std::string save = "{schedule,name,{rang},86400000,0}";
+  sim::SimCluster cluster{{.children = 0,
+                           .partitions = PartitionPolicy::quorum,
+                           .keeps_list = true,
+                           .journals = true,
+                           .registered = false,
+                           .states_on_disk = true,
+                           .sync = true,
+                           .passivate_after = seconds(60),
+                           .cluster_size = 3,
+                           .longest_write = milliseconds(2)}};
+  std::string id;
+};
+
+TEST_F(RoundTrips, AWarmReadTakesOneAndAWarmSaveTwo) {
+  call(id, save);
+  cluster.network().set_delay(kRoundTrip / 2);
+  EXPECT_EQ(trips_of("get_state"), 1);
+  EXPECT_EQ(trips_of(save), 2);
+}
+
+TEST_F(RoundTrips, AFarThirdMemberAddsNone) {
+  for (const char* const near : {kCaller, kOwner})
+    cluster.network().set_delay(near, kThird, kRoundTrip / 2);
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(trips_of(save), 0);
+}
+
+TEST_F(RoundTrips, AStreamOfMessagesSharesThem) {
+  const std::string sender = id_on(kThird);
+  for (const char* const near : {kCaller, kThird})
+    cluster.network().set_delay(near, kOwner, kRoundTrip / 2);
+  std::vector<Term> sent;
+  for (int i = 0; i < 300; ++i) {
+    sent.push_back(tuple(atom("note"), integer(i)));
+    call(sender, "{tell,counters," + id + "," + to_text(sent.back()) + "}");
+  }
+
+  cluster.advance(8 * kRoundTrip);
+  EXPECT_EQ(call(id, "get_state"), Term::list(std::move(sent)));
+}
+
+}  // namespace
+}  // namespace supervisorring::round_trips_test

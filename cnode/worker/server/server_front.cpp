@@ -176,8 +176,8 @@ void ServerFront::apply(ProcessContext& context, const ServerEvent& event) {
         callback_returned(context);
         activated(context);
       },
-      [&](const report::Step&) {
-        ++served_;
+      [&](const report::Step& step) {
+        if (!step.from.is_nil()) ++served_;
         callback_returned(context);
       },
       [&](const report::Answered& answer) {
@@ -191,7 +191,10 @@ void ServerFront::apply(ProcessContext& context, const ServerEvent& event) {
                            tuple(atom("$server_reminder"), integer(ledger_.erasure_batch())));
       },
       [&](const report::CastBegun&) { --open_casts_; },
-      [&](const report::CastDone&) { used_at_ = context.time().now; },
+      [&](const report::CastDone&) {
+        ++served_;
+        used_at_ = context.time().now;
+      },
       [&](const report::HandlerSuspended&) { note_running(context); },
       [&](const report::SlowRequest& slow) { note_duration(context, slow.took); },
       [&](const report::Crashed& crash) {

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <sys/wait.h>
 
+#include <climits>
 #include <csignal>
 #include <thread>
 
@@ -12,6 +13,7 @@
 #include "storage/checkpoints/frozen_copy.h"
 #include "storage/embedded/replica.h"
 #include "storage/interface/keys.h"
+#include "storage/sqlite/sqlite_query.h"
 
 namespace supervisorring::state_file_test {
 namespace {
@@ -99,6 +101,13 @@ TEST_F(StatesOnDisk, AreReadAgainWithTheirSideRows) {
             (std::vector{store::DueRow{timer.due, key(integer(1)), "timer"}}));
   EXPECT_EQ(fs::status(directory.path("states.db")).permissions(),
             fs::perms::owner_read | fs::perms::owner_write);
+}
+
+// Root may write any file, so this takes the connection to which SQLite would fall back.
+TEST_F(StatesOnDisk, AreRefusedIfTheyCanOnlyBeRead) {
+  open();
+  sqlite::Connection reader(directory.path("states.db"), SQLITE_OPEN_READONLY, "the file");
+  EXPECT_THROW(sqlite::open_for_writing(reader, "the file", INT_MAX), store::DiskError);
 }
 
 TEST_F(StatesOnDisk, AreNeverAbsentBecauseAKeyIsDamaged) {

@@ -115,6 +115,10 @@ class Progress {
 // Makes commits durable and returns the file's version, which is 0 for a new one. A file of a later
 // version than `known` is an error, and is left alone.
 inline int open_for_writing(Connection& file, const std::string& name, int known) {
+  // SQLite falls back to reading without an error, and that connection would never write.
+  if (sqlite3_db_readonly(file.get(), "main") == 1)
+    throw store::DiskError{name + " cannot be opened for writing"};
+
   int found = 0;
   if (Query version(file, "PRAGMA user_version"); version.next()) found = version.number<int>(0);
   if (found > known)

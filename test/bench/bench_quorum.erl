@@ -266,10 +266,10 @@ ring(Dir, Release, Settings, Size) ->
     Members.
 
 %% This node is hidden from it, so that the nodes of different contenders do not connect.
--spec beam(#{ebin := string(), atom() => string()}) -> member().
-beam(#{ebin := Ebin}) ->
+-spec beam(#{ebin := string(), atom() => string() | [string()]}) -> member().
+beam(#{ebin := Ebin} = Release) ->
     Args = ["-setcookie", atom_to_list(erlang:get_cookie()), "-kernel", "logger_level", "none",
-            "-pa", Ebin, "-pz", os:getenv("BENCH_EBIN")],
+            "-pa", Ebin, "-pz", os:getenv("BENCH_EBIN") | maps:get(flags, Release, [])],
     {ok, Peer, Node} = peer:start(#{name => peer:random_name("quorum"), host => "127.0.0.1",
                                     longnames => true, connection => standard_io, args => Args}),
     true = net_kernel:hidden_connect_node(Node),

@@ -5,14 +5,14 @@
 -export([start/2, owners/0, owned_by/2, active/0, passivate/0, each/2, backup_entry/1]).
 -export([start_load/2, start_load/3, stop_load/1, prepare_rewrites/1, transfers/2]).
 -export([start_client/2, start_supervisors/1, start_waiting/2]).
--export([os_pids/0, reset_peak/0, peak/0]).
+-export([os_pids/0, reset_peak/0, peak/0, times_us/2, stream/3]).
 -export([init/1, handle_call/3, handle_cast/2]).
 
 -type id() :: {Number :: pos_integer(), StateBytes :: pos_integer()}.
 %% The servers that save in Mnesia or ra are called by pid.
 -type server() :: id() | pid().
 -type request() :: update | rewrite | has_been_updated | updates | {pay, id()} | wait
-                 | {timers, pos_integer()}.
+                 | {timers, pos_integer()} | {pay, id(), Times :: pos_integer()}.
 -type state() :: {Updates :: non_neg_integer(), binary()}.
 -type load() :: {BeganUs :: integer(), Callers :: [pid()]}.
 
@@ -89,6 +89,20 @@ transfers(Ids, Count) ->
                  Expected),
     1.0e6 * Count / (now_us() - Began).
 
+%% Makes the requests one after the other, and returns the time of each.
+-spec times_us(id(), [request() | cast]) -> [non_neg_integer()].
+times_us(Id, Requests) ->
+    Make = fun(cast) -> supervisorring:cast(?SUP, Id, credit); (Request) -> call(Id, Request) end,
+    [element(1, timer:tc(Make, [Request])) || Request <- Requests].
+
+%% Returns when the target has saved so many messages of the sender.
+-spec stream(Sender :: id(), Target :: id(), Count :: pos_integer()) -> ok.
+stream(Sender, Target, Count) ->
+    Updates = fun() -> supervisorring:call(?SUP, Target, updates, ?TIMEOUT_MS) end,
+    Expected = Updates() + Count,
+    call(Sender, {pay, Target, Count}),
+    bench:await(fun() -> Updates() =:= Expected end, 5, ?TIMEOUT_MS).
+
 %% The states take turns among unrelated contents, since making one would cost more than saving it.
 -spec prepare_rewrites(StateBytes :: pos_integer()) -> ok.
 prepare_rewrites(Bytes) ->
@@ -161,6 +175,9 @@ handle_call(update, _From, {Count, Bytes}) -> {reply, true, {Count + 1, Bytes}};
 handle_call(rewrite, _From, {Count, _}) ->
     Contents = persistent_term:get({?MODULE, contents}),
     {reply, true, {Count + 1, element(1 + Count rem ?CONTENTS, Contents)}};
+handle_call({pay, To, Times}, From, State) ->
+    _ = [ok = supervisorring_server:tell(?SUP, To, credit) || _ <- lists:seq(1, Times)],
+    handle_call(update, From, State);
 handle_call({pay, To}, From, State) ->
     ok = supervisorring_server:tell(?SUP, To, credit),
     handle_call(update, From, State).

@@ -19,7 +19,7 @@ rows="$*"
 beam_rows="calls actor_reads actor_saves pooler database growth checkpoints"
 beam_rows="$beam_rows handlers saves synced megabyte moves bystander fill"
 beam_rows="$beam_rows rewritten transfers idle timers pending isolation"
-beam_rows="$beam_rows first receipts undue supervisors waiting thirty children"
+beam_rows="$beam_rows first receipts undue supervisors waiting thirty children distance"
 wanted() { [ -z "$rows" ] || case " $rows " in *" $1 "*) ;; *) return 1 ;; esac; }
 cd "$(dirname "$0")"
 dir=$(mktemp -d)

@@ -100,9 +100,12 @@ void HandlerDelivery::confirm(ProcessContext& context, std::vector<Term> operati
   ask_own(context, rows_[0].is_present(), std::move(operations), next(&HandlerDelivery::confirmed));
 }
 
+// The mark of a superseded delivery may have waited through a death that another one has caused
+// with the same mark. A further death would then go uncounted.
 void HandlerDelivery::confirmed(ProcessContext& context, const ServerAnswer& answer) {
-  if (answer.is("done")) attempt(context);
-  else concluded(context, answer);
+  if (!answer.is("done")) concluded(context, answer);
+  else if (!marked_.empty() && !is_current()) concluded(context, {});
+  else attempt(context);
 }
 
 void HandlerDelivery::end_turn(ProcessContext& context) {

@@ -31,6 +31,9 @@ Term TimerFiring::after_firing(ProcessContext& context) const {
 }
 
 void TimerFiring::attempt(ProcessContext& context) {
+  // The mark and the turn of a suspect are for the member that it has left meanwhile.
+  if (pid_.node() != target_pid_.node()) return concluded(context, {});
+
   const auto timer = TimerBody::from(row().body);
   const Term job = tuple(timer.callback, timer.bytes);
   access_.ask(context, pid_, table_change(row().is_present(), {after_firing(context)}, job),

@@ -145,8 +145,6 @@ class RemoteCall final : public AtHost {
     context.call(pid, request_->next_message(), {patience(context)},
                  [this, pid](ProcessContext& own, const CallResult& answer) {
                    using Kind = ServerRequest::Verdict::Kind;
-                   // A read of a server that has been passivated is not to cost a write.
-                   if (!answer.ok && answer.value.is_atom("noproc")) request_->undelivered();
                    const auto [kind, value] = request_->read(own, answer);
                    if (kind == Kind::retry) look_again(own, answer);
                    else if (kind == Kind::reply) finish(own, value);

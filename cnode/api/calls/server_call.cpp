@@ -65,8 +65,6 @@ class ServerCall final : public RetriedCall {
     calls().call(context, pid, request_->next_message(), left(context),
                  [this, pid](ProcessContext& own, const CallResult& answer) {
                    using Kind = ServerRequest::Verdict::Kind;
-                   // A read of a server that has been passivated is not to cost a write.
-                   if (!answer.ok && answer.value.is_atom("noproc")) request_->undelivered();
                    const auto [kind, value] = request_->read(own, answer);
                    if (kind == Kind::reply) return finish(own, value);
 

@@ -140,6 +140,8 @@ ServerRequest::Verdict ServerRequest::read(ProcessContext& context, const CallRe
   using Kind = Verdict::Kind;
   const Term& value = answer.value;
   if (!answer.ok) {
+    // A read of a server that has been passivated is not to cost a write.
+    if (value.is_atom("noproc")) undelivered();
     const bool is_final = value.is_tagged("message_too_large", 2) ||
                           value.is_tagged("mailbox_full", 2) ||
                           value.is_tagged("unsupported_term", 2);

@@ -14,7 +14,7 @@
 %% The port program refuses an id that is nested so deeply, or has a map more deeply inside.
 -define(MAX_ID_DEPTH, 9900).
 -define(MAX_MAP_DEPTH, 256).
-%% No store can work with larger ones. cnode/otp/term/extent.h has the same.
+%% The embedded store fails with larger ones. cnode/otp/term/extent.h has the same.
 -define(MAX_ID_MIB, 32).
 -define(MAX_IDEMPOTENCY_KEY_MIB, 64).
 

@@ -29,14 +29,14 @@ Term message_error(const std::string& text) { return error_answer(binary(text));
 
 // REQUIRES: it is no receipt.
 Term message_entry(const Term& id, const MessageRow& row, WallMs now) {
-  const RowKind kind = kind_of_queue(row.queue);
+  const RowKind kind = row.queue.kind();
   std::vector<Term::Pair> fields;
   const auto add = [&](const char* key, const Term& value) {
     fields.emplace_back(atom(key), value);
   };
   add("id", id);
   add("number", integer(row.number));
-  add("kind", row.queue[0]);
+  add("kind", row.queue.kind_name());
   if (kind == RowKind::dead) {
     const auto dead = DeadBody::from(row.body);
     fields.emplace_back(dead.source[0], dead.source[1]);
@@ -49,14 +49,14 @@ Term message_entry(const Term& id, const MessageRow& row, WallMs now) {
   add("overdue", Term::boolean(is_in(Backlog::overdue, kind, row.due, now)));
   if (kind == RowKind::timer) {
     const auto timer = TimerBody::from(row.body);
-    add("name", row.queue[1]);
+    add("name", row.queue.timer_name());
     add("message", timer.bytes);
     add("crashes", integer(timer.crashes));
     if (row.due == kSuspended) add("suspended", atom("true"));
     if (timer.every_ms > 0) add("every", integer(timer.every_ms));
   } else {
     const auto message = MessageBody::from(row.body);
-    add("to", row.queue[1]);
+    add("to", row.queue.target());
     add("message", message.bytes);
     add("crashes", integer(message.crashes));
   }
@@ -172,12 +172,12 @@ void edit_messages(ProcessContext& context, const MessageRequestParts& parts, co
 Term retry_of(const MessageRow& row, std::span<const MessageRow> suspended, WallMs now) {
   const auto dead = DeadBody::from(row.body);
   for (const MessageRow& other : suspended) {
-    if (dead.source != tuple(atom("name"), other.queue[1]) ||
+    if (dead.source != tuple(atom("name"), other.queue.timer_name()) ||
         dead.reason != binary(Suspects::kReason))
       continue;
     return other.update(now, with_notes(other.body, {RowNotes::in(other.body).retry, now}));
   }
-  const Term name = tuple(atom("$retry"), dead.source, tuple(row.id[0], row.id[1]));
+  const Term name = tuple(atom("$retry"), dead.source, row.id.term());
   return tuple(atom("set"), tuple(atom("timer"), name), to_term(now),
                TimerBody{dead.callback, dead.bytes, now, 0, 0, {dead.notes.retry, now}}.term());
 }
@@ -196,7 +196,7 @@ void retry_or_drop(ProcessContext& context, const MessageRequestParts& parts, co
     guards.clear();
   };
   for (const MessageRow& row : all) {
-    const bool is_dead = kind_of_queue(row.queue) == RowKind::dead;
+    const bool is_dead = row.queue.kind() == RowKind::dead;
     if (request.is_tuple(3) ? request[2] != integer(row.number) : !is_dead) continue;
     if (retries && !is_dead)
       return done(message_error("number " + std::to_string(row.number) + " is no dead letter"));
@@ -236,8 +236,7 @@ void serve_message_request(ProcessContext& context, const MessageRequestParts& p
   const Disclosure disclosure = access.disclosure(supervisor);
   const auto with_rows = [=](ProcessContext& own, Result<std::vector<MessageRow>> rows) {
     if (!rows) return done(message_error(rows.error()));
-    std::erase_if(*rows,
-                  [](const auto& row) { return kind_of_queue(row.queue) == RowKind::receipt; });
+    std::erase_if(*rows, [](const auto& row) { return row.queue.kind() == RowKind::receipt; });
     std::ranges::sort(*rows, {}, &MessageRow::number);
     if (!lists) return retry_or_drop(own, parts, server, request, *rows, done);
     std::vector<Term> entries;

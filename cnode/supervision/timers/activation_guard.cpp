@@ -65,7 +65,7 @@ void ActivationGuard::activate_suspect(ProcessContext& context, const Term& node
   };
   if (last_death_ != suspects_.last_death()) cleared_.clear();
   last_death_ = suspects_.last_death();
-  if (cleared_.contains(server) || faults_.quarantine({server[0], server[1]}))
+  if (cleared_.contains(server) || faults_.quarantine(key_of_server(server)))
     return unmarked(context);
   const ActivationMark mark{deaths_of(server) + 1, node, views_.incarnation_of(node)};
   // The owner may be a member that has died already.
@@ -105,8 +105,7 @@ void ActivationGuard::attempt(ProcessContext& context, const Term& server,
 
 void ActivationGuard::quarantine(ProcessContext& context, const Term& server, const Then& then) {
   // One record of this kind is enough for a quarantine.
-  const ChildFault fault{{server[0], server[1]},
-                         static_cast<std::int64_t>(context.random() >> 8),
+  const ChildFault fault{key_of_server(server), static_cast<std::int64_t>(context.random() >> 8),
                          ChildFault::Kind::killed_in_first_start,
                          "its activation keeps killing its node"};
   context.log(LogLevel::error,

@@ -40,12 +40,12 @@ std::vector<DueQueue> queues_in(const Term& listing) {
   std::vector<DueQueue> queues;
   DueQueue receipts;
   for (const Term& listed : listing[0].elements()) {
+    const RowQueue name(listed[0]);
     DueQueue queue{{}, static_cast<std::size_t>(listed[1].to_int64())};
     for (const Term& row : listed[2].elements())
-      queue.rows.push_back(MessageRow::checked(
-          {listed[0], row[0].to_int64(), row[1], WallMs{row[2].to_int64()}, row[3]}));
+      queue.rows.push_back(MessageRow::from_listing(name, row));
     if (queue.rows.empty()) continue;
-    if (kind_of_queue(listed[0]) == RowKind::receipt) receipts.rows.push_back(queue.rows[0]);
+    if (name.kind() == RowKind::receipt) receipts.rows.push_back(queue.rows[0]);
     else queues.push_back(std::move(queue));
   }
   if (!receipts.rows.empty()) queues.push_back(std::move(receipts));
@@ -406,13 +406,13 @@ void Dispatcher::listed(ProcessContext& context, const WakeupPtr& wakeup, const 
 
 void Dispatcher::run_delivery(ProcessContext& context, const WakeupPtr& wakeup, DueQueue queue,
                               WallMs confirmed) {
-  const RowKind kind = kind_of_queue(queue.rows[0].queue);
+  const RowKind kind = queue.rows[0].queue.kind();
   const bool is_timer = kind == RowKind::timer;
   if (is_timer && wakeup->timers == kTimersAtOnce) return void(wakeup->has_news = true);
   if (is_timer) ++wakeup->timers;
   std::vector<Term> names;
   for (const MessageRow& row : queue.rows)
-    if (wakeup->busy.insert(row.queue).second) names.push_back(row.queue);
+    if (wakeup->busy.insert(row.queue.term()).second) names.push_back(row.queue.term());
   const auto done = [this, wakeup, names, is_timer, listing = wakeup->listings](ProcessContext& own,
                                                                                 Delivery::End end) {
     if (is_timer) --wakeup->timers;

@@ -99,7 +99,7 @@ void DueAudit::take_page(ProcessContext& context, const std::vector<Store::Due>&
 void DueAudit::read_server(ProcessContext& context, const Term& server) {
   ++open_;
   --budget_;
-  store_.read(context, {server[0], server[1]},
+  store_.read(context, key_of_server(server),
               [this, server, self = context.self()](ProcessContext& in, const StoreResult& read) {
                 in.run_in(self, [this, server, read](ProcessContext& own) {
                   --open_;

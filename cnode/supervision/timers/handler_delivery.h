@@ -6,7 +6,6 @@
 #include <string>
 
 #include "supervision/timers/delivery.h"
-#include "supervision/timers/row_parts.h"
 
 namespace supervisorring {
 

@@ -28,8 +28,8 @@ void MessageDelivery::start(ProcessContext& context, WallMs confirmed) {
     return conclude(context, {*correction});
 
   // Each origin has a receipt of its own, so only its messages can guard each other's order.
-  const auto goes_apart = [origin = id_of_row(rows_[0]).origin](const MessageRow& row) {
-    return id_of_row(row).origin != origin || RowNotes::in(row.body).marks > 0;
+  const auto goes_apart = [origin = rows_[0].id.origin](const MessageRow& row) {
+    return row.id.origin != origin || RowNotes::in(row.body).marks > 0;
   };
   rows_.erase(std::find_if(rows_.begin() + 1, rows_.end(), goes_apart), rows_.end());
   confirmed_ = confirmed;
@@ -64,9 +64,10 @@ void MessageDelivery::missed_turn(ProcessContext& context) {
 }
 
 Term MessageDelivery::in_turn(ProcessContext& context, std::size_t index) const {
-  const RowId id = id_of_row(rows_[index]);
-  const Term previous = index == delivered_ ? integer(0) : id_of_row(rows_[index - 1]).counter;
-  return tuple(atom("next"), ReceiptKey{server_, id.origin}.queue(), previous, id.counter,
+  const RowId& id = rows_[index].id;
+  const std::int64_t previous = index == delivered_ ? 0 : rows_[index - 1].id.counter;
+  const RowQueue receipt(ReceiptKey{server_, id.origin});
+  return tuple(atom("next"), receipt.term(), integer(previous), integer(id.counter),
                to_term(wall_ms(context) + kReceiptIsKept));
 }
 

@@ -18,7 +18,7 @@ class MessageDelivery final : public HandlerDelivery {
   void missed_turn(ProcessContext&) override;
   std::string subject() const override { return "a message to " + server_text(target()); }
 
-  const Term& target() const { return target_of_message(rows_.front()); }
+  const Term& target() const { return rows_.front().queue.target(); }
   Term in_turn(ProcessContext&, std::size_t index) const;
   void target_activated(ProcessContext&, const ServerAnswer&);
   void offer(ProcessContext&, Duration confirmation_lasts);

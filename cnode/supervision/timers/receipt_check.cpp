@@ -1,6 +1,5 @@
 #include "supervision/timers/receipt_check.h"
 
-#include "supervision/timers/row_parts.h"
 #include "supervision/timers/row_times.h"
 
 namespace supervisorring {
@@ -11,7 +10,7 @@ void ReceiptCheck::start(ProcessContext& context, WallMs /*confirmed*/) {
       add_change(context, *correction);
       continue;
     }
-    const ReceiptKey key = ReceiptKey::of(row);
+    const ReceiptKey key = row.queue.receipt();
     parts_.senders.check(
         context, {key.sender, server_, key.origin, ReceiptBody::from(row.body).counter},
         [this, alive = shared_from_this(), &row](ProcessContext& own, bool is_needed) {
@@ -25,7 +24,7 @@ void ReceiptCheck::sender_checked(ProcessContext& context, const MessageRow& row
   if (!is_needed && receipt.is_released) return add_change(context, row.erase());
   receipt.is_released = !is_needed;
   const WallMs due = wall_ms(context) + (is_needed ? kReceiptIsKept : kReleasedReceiptIsKept);
-  add_change(context, tuple(atom("set"), row.queue, to_term(due), receipt.term()));
+  add_change(context, tuple(atom("set"), row.queue.term(), to_term(due), receipt.term()));
 }
 
 // If a new message has renewed one of the receipts, the next listing has the others again.

@@ -18,7 +18,7 @@ std::optional<WallMs> start_of_timer(const MessageRow& row, WallMs written_at) {
 std::optional<WallMs> start_of_wait(const MessageRow& row, WallMs written_at) {
   if (row.due >= kSuspended) return std::nullopt;
   if (const auto since = RowNotes::in(row.body).since) return since;
-  switch (kind_of_queue(row.queue)) {
+  switch (row.queue.kind()) {
     case RowKind::timer: return start_of_timer(row, written_at);
     case RowKind::message: {
       const auto message = MessageBody::from(row.body);

@@ -18,9 +18,9 @@ struct SenderCache::Reading {
 
   void take(const std::vector<MessageRow>& messages) {
     for (const MessageRow& row : messages) {
-      const std::int64_t counter = row.id[1].to_int64();
+      const std::int64_t counter = row.id.counter;
       std::int64_t& known =
-          lowest.try_emplace(tuple(row.queue[1], row.id[0]), counter).first->second;
+          lowest.try_emplace(tuple(row.queue.target(), row.id.origin), counter).first->second;
       known = std::min(known, counter);
     }
   }

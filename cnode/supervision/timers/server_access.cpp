@@ -141,7 +141,7 @@ void ServerAccess::activate_and_ask(ProcessContext& context, const Term& server,
 
 void ServerAccess::read(ProcessContext& context, const Term& server, Rows then,
                         std::optional<RowKind> only) const {
-  store_.read(context, {server[0], server[1]},
+  store_.read(context, key_of_server(server),
               [only, self = context.self(), then = std::move(then)](ProcessContext& in,
                                                                     const StoreResult& result) {
                 in.run_in(self,

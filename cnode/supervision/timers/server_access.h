@@ -38,6 +38,8 @@ Result<std::vector<MessageRow>> message_rows_in(const StoreResult&,
                                                 std::optional<RowKind> only = {});
 
 // A `server` is {Supervisor, Id}.
+inline ChildKey key_of_server(const Term& server) { return {server[0], server[1]}; }
+
 class ServerAccess {
  public:
   using Then = std::function<void(ProcessContext&, const ServerAnswer&)>;

@@ -27,7 +27,7 @@ Term TimerFiring::after_firing(ProcessContext& context) const {
   timer.at = shifted(fired_at, period - ((fired_at - timer.at) % period + period) % period);
   timer.crashes = 0;
   timer.notes = {timer.notes.retry, now};
-  return tuple(atom("set"), row().queue, to_term(timer.at), timer.term());
+  return tuple(atom("set"), row().queue.term(), to_term(timer.at), timer.term());
 }
 
 void TimerFiring::attempt(ProcessContext& context) {
@@ -63,7 +63,7 @@ void TimerFiring::bury_suspect(ProcessContext& context) {
 
 void TimerFiring::bury_timer(ProcessContext& context, const Term& operation) {
   const auto timer = TimerBody::from(row().body);
-  const Term& name = name_of_timer(row());
+  const Term& name = row().queue.timer_name();
   const Term retried = name.is_tagged("$retry", 3) ? name[1] : Term();
   const Term source =
       retried.is_tuple(2) && retried[0].is_atom() ? retried : tuple(atom("name"), name);

@@ -121,7 +121,7 @@ void TestWorkerBase::Impl::apply(const Term& operation) {
     return timers.push_back({from_now(delay), RequestId::none, firing});
   }
   const Term& lane = operation[1];
-  if (kind_of_queue(lane) == RowKind::message)
+  if (RowQueue(lane).kind() == RowKind::message)
     return sent.push_back(
         {lane[1], decode_whole(MessageBody::from(operation[3]).bytes.bytes()).value()});
   const auto old = std::ranges::find_if(

@@ -48,6 +48,22 @@ Term with_notes_map(const Term& body, const Term& notes) {
   return Term::tuple(std::move(elements));
 }
 
+RowKind kind_of_queue(const Term& queue) {
+  if (queue.is_tagged("timer", 2)) return RowKind::timer;
+  if (queue.is_tagged("message", 2)) return RowKind::message;
+  if (queue.is_tagged("receipt", 2)) return RowKind::receipt;
+  expect_of_row(queue.is_tagged("dead", 2), "a queue", queue);
+  return RowKind::dead;
+}
+
+// The id may have the notes, as it does where it is stored.
+MessageRow checked_row(RowQueue queue, std::int64_t number, const Term& id, WallMs due, Term body) {
+  if (id.is_tuple(3) && notes_map(body) == nullptr) body = with_notes_map(body, id[2]);
+  MessageRow row{std::move(queue), number, RowId::from(id), due, std::move(body)};
+  check_row(row);
+  return row;
+}
+
 }  // namespace
 
 std::optional<RowKind> kind_of_row(std::string_view name) {
@@ -58,13 +74,10 @@ std::optional<RowKind> kind_of_row(std::string_view name) {
   return std::nullopt;
 }
 
-RowKind kind_of_queue(const Term& queue) {
-  if (queue.is_tagged("timer", 2)) return RowKind::timer;
-  if (queue.is_tagged("message", 2)) return RowKind::message;
-  if (queue.is_tagged("receipt", 2)) return RowKind::receipt;
-  expect_of_row(queue.is_tagged("dead", 2), "a queue", queue);
-  return RowKind::dead;
-}
+RowQueue::RowQueue(Term queue) : term_(std::move(queue)), kind_(kind_of_queue(term_)) {}
+
+RowQueue::RowQueue(const ReceiptKey& key)
+    : RowQueue(tuple(atom("receipt"), tuple(key.sender, key.origin))) {}
 
 MessageRow MessageRow::decode(const Term& side_row) {
   const Result<Term> decoded = decode_whole(side_row[2].bytes());
@@ -75,27 +88,27 @@ MessageRow MessageRow::decode(const Term& side_row) {
   std::uint64_t number = 0;
   for (const char byte : side_row[0].bytes().substr(1))
     number = number << 8 | static_cast<unsigned char>(byte);
-  return checked({content[1], static_cast<std::int64_t>(number), content[2],
-                  WallMs{side_row[1].to_int64()}, content[3]});
+  return checked_row(RowQueue(content[1]), static_cast<std::int64_t>(number), content[2],
+                     WallMs{side_row[1].to_int64()}, content[3]);
 }
 
-MessageRow MessageRow::checked(MessageRow row) {
-  if (row.id.is_tuple(3) && notes_map(row.body) == nullptr)
-    row.body = with_notes_map(row.body, row.id[2]);
-  check_row(row);
-  return row;
+MessageRow MessageRow::from_listing(RowQueue queue, const Term& listed) {
+  return checked_row(std::move(queue), listed[0].to_int64(), listed[1],
+                     WallMs{listed[2].to_int64()}, listed[3]);
 }
 
 // The notes are stored in the id, where release 0.4 keeps them without looking at them.
 Term MessageRow::encode() const {
   const Term* const notes = notes_map(body);
-  const Term stored_id = notes != nullptr ? tuple(id[0], id[1], *notes) : tuple(id[0], id[1]);
-  const Term content = tuple(integer(kMessageRowFormat), queue, stored_id, without_notes(body));
+  const Term stored_id =
+      notes != nullptr ? tuple(id.origin, integer(id.counter), *notes) : id.term();
+  const Term content =
+      tuple(integer(kMessageRowFormat), queue.term(), stored_id, without_notes(body));
   return tuple(name(), to_term(due), binary(external_form(content)));
 }
 
 Term MessageRow::name() const {
-  Bytes bytes(1, static_cast<char>(kind_of_queue(queue)));
+  Bytes bytes(1, static_cast<char>(queue.kind()));
   for (int shift = 56; shift >= 0; shift -= 8) bytes.push_back(static_cast<char>(number >> shift));
   return binary(bytes);
 }
@@ -161,17 +174,17 @@ DeadBody DeadBody::from(const Term& body) {
 
 void check_row(const MessageRow& row) {
   row_figure(integer(row.number));
-  row_figure(row.id[1]);
-  switch (kind_of_queue(row.queue)) {
+  row_figure(integer(row.id.counter));
+  switch (row.queue.kind()) {
     case RowKind::timer: TimerBody::from(row.body); break;
     case RowKind::dead: DeadBody::from(row.body); break;
     case RowKind::message:
-      expect_tagged_pair(row.queue[1]);
+      expect_tagged_pair(row.queue.target());
       MessageBody::from(row.body);
       break;
     case RowKind::receipt:
-      expect_tagged_pair(row.queue[1][0]);
-      row_bytes(row.queue[1][1]);
+      expect_tagged_pair(row.queue.receipt().sender);
+      row_bytes(row.queue.receipt().origin);
       ReceiptBody::from(row.body);
       break;
   }

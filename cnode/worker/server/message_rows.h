@@ -15,8 +15,46 @@ namespace supervisorring {
 enum class RowKind : char { timer = 't', message = 'm', receipt = 'i', dead = 'd' };
 // Returns nullopt for the rows of other users of the store.
 std::optional<RowKind> kind_of_row(std::string_view name);
-// A queue is {Kind, Key}. Throws BadTerm for anything else.
-RowKind kind_of_queue(const Term& queue);
+
+// A receipt covers the messages that one instance of a sender has made.
+struct ReceiptKey {
+  Term sender;  // {Supervisor, Id}
+  Term origin;
+};
+
+// The rows of one queue take their turns in order.
+class RowQueue {
+ public:
+  RowQueue() = default;
+  // Takes {Kind, Key}, and throws BadTerm for anything else.
+  explicit RowQueue(Term);
+  explicit RowQueue(const ReceiptKey&);
+
+  RowKind kind() const { return kind_; }
+  const Term& term() const { return term_; }
+  const Term& kind_name() const { return term_[0]; }
+  // Each of these requires a queue of its kind.
+  const Term& timer_name() const { return key(); }
+  const Term& target() const { return key(); }  // {Supervisor, Id}
+  ReceiptKey receipt() const { return {key()[0], key()[1]}; }
+
+ private:
+  const Term& key() const { return term_[1]; }
+
+  Term term_;
+  RowKind kind_ = RowKind::dead;
+};
+
+// It is never used again.
+struct RowId {
+  Term origin;  // the instance that has made the row
+  std::int64_t counter = 0;
+
+  // Takes {Origin, Counter} with or without the row's notes. Throws BadTerm.
+  static RowId from(const Term& id) { return {id[0], id[1].to_int64()}; }
+  Term term() const { return tuple(origin, integer(counter)); }
+  bool operator==(const RowId&) const = default;
+};
 
 // The due time of dead letters. It is never reached, and lets the index list them.
 inline constexpr WallMs kParked{std::int64_t{1} << 58};
@@ -35,24 +73,25 @@ inline WallMs turn_of(RowKind kind, WallMs due) {
 }
 
 struct MessageRow {
-  Term queue;
+  RowQueue queue;
   std::int64_t number = 0;  // It orders the queue, and a later instance may use it again.
-  Term id;                  // {Origin, Counter}, which is never used again
+  RowId id;
   WallMs due{};
   Term body;
 
   // Takes a side row of storage/interface/store.h. Throws BadTerm if it is of another format.
   static MessageRow decode(const Term& side_row);
-  // Takes the id and the body as they are stored, or as a table lists them. Throws BadTerm.
-  static MessageRow checked(MessageRow);
+  // Takes an element of a table's listing. Throws BadTerm.
+  static MessageRow from_listing(RowQueue, const Term& listed);
+  Term listed() const { return tuple(integer(number), id.term(), to_term(due), body); }
   Term encode() const;
   Term name() const;
 
   // The guard and the operations that refer to this row.
-  Term is_present() const { return tuple(atom("has"), integer(number), id); }
-  Term erase() const { return tuple(atom("erase"), integer(number), id); }
+  Term is_present() const { return tuple(atom("has"), integer(number), id.term()); }
+  Term erase() const { return tuple(atom("erase"), integer(number), id.term()); }
   Term update(WallMs next, const Term& next_body) const {
-    return tuple(atom("update"), integer(number), id, to_term(next), next_body);
+    return tuple(atom("update"), integer(number), id.term(), to_term(next), next_body);
   }
 };
 
@@ -122,7 +161,7 @@ struct DeadBody {
 // Returns the body with these notes in place of its own.
 Term with_notes(const Term& body, const RowNotes&);
 
-// Throws BadTerm unless the queue, the id and the body are as the row's kind has them.
+// Throws BadTerm unless the key, the id and the body are as the row's kind has them.
 void check_row(const MessageRow&);
 
 // {'$messages', Busy} or {'$messages', Guard, Operations, Job}, inside a request with an id.

@@ -69,7 +69,7 @@ bool MessageTable::post(const Term& operation) {
   if (!apply(operation, Limit::always)) return false;
   if (before_job_)
     std::erase_if(*before_job_, [&](const auto& each) {
-      return each.second && each.second->row.queue == operation[1];
+      return each.second && each.second->row.queue.term() == operation[1];
     });
   return true;
 }
@@ -97,7 +97,7 @@ void MessageTable::drop_own() { erase_kinds({RowKind::timer, RowKind::dead}); }
 void MessageTable::erase_kinds(std::initializer_list<RowKind> kinds) {
   for (auto next = rows_.begin(); next != rows_.end();) {
     const MessageRow& row = (next++)->second.row;
-    if (std::ranges::count(kinds, kind_of_queue(row.queue)) > 0) stage(row.number, std::nullopt);
+    if (std::ranges::count(kinds, row.queue.kind()) > 0) stage(row.number, std::nullopt);
   }
 }
 
@@ -138,7 +138,7 @@ Term MessageTable::due_queues(const Term& busy, WallMs now) const {
   const std::unordered_set<Term> skipped(busy.elements().begin(), busy.elements().end());
   std::vector<Term> listed;
   for (const auto& [due, head] : heads_) {
-    const Term& queue = rows_.at(head).row.queue;
+    const Term& queue = rows_.at(head).row.queue.term();
     if (skipped.contains(queue)) continue;
     if (due > now || listed.size() == kListedQueues)
       return tuple(Term::list(std::move(listed)), to_term(due));
@@ -146,8 +146,7 @@ Term MessageTable::due_queues(const Term& busy, WallMs now) const {
     std::vector<Term> rows;
     for (const std::int64_t number : numbers) {
       if (rows.size() == kListedRows) break;
-      const MessageRow& row = rows_.at(number).row;
-      rows.push_back(tuple(integer(number), row.id, to_term(row.due), row.body));
+      rows.push_back(rows_.at(number).row.listed());
     }
     listed.push_back(
         tuple(queue, Term::unsigned_integer(numbers.size()), Term::list(std::move(rows))));
@@ -161,7 +160,7 @@ const MessageRow* MessageTable::find(const Term& number, const Term& id) const {
   const auto found = rows_.find(number.to_int64());
   if (found == rows_.end()) return nullptr;
   const MessageRow& row = found->second.row;
-  return row.id[0] == id[0] && row.id[1] == id[1] ? &row : nullptr;
+  return row.id == RowId::from(id) ? &row : nullptr;
 }
 
 const MessageRow* MessageTable::head_of(const Term& queue) const {
@@ -173,8 +172,8 @@ bool MessageTable::apply(const Term& operation, Limit limit) {
   if (operation.is_tagged("append", 4) || operation.is_tagged("set", 4)) {
     const MessageRow* const old = operation[0].is_atom("set") ? head_of(operation[1]) : nullptr;
     const std::int64_t counter = next_++;
-    return put({operation[1], old != nullptr ? old->number : counter,
-                tuple(origin_, integer(counter)), WallMs{operation[2].to_int64()}, operation[3]},
+    return put({RowQueue(operation[1]), old != nullptr ? old->number : counter,
+                RowId{origin_, counter}, WallMs{operation[2].to_int64()}, operation[3]},
                limit);
   }
   if (operation.is_atom("purge")) {
@@ -200,12 +199,12 @@ std::size_t MessageTable::bytes_in(const Term& queue) const {
   return found == queues_.end() ? 0 : found->second.bytes;
 }
 
-bool MessageTable::has_room(const Term& queue, std::size_t added, std::size_t removed) const {
-  const RowKind kind = kind_of_queue(queue);
+bool MessageTable::has_room(const RowQueue& queue, std::size_t added, std::size_t removed) const {
+  const RowKind kind = queue.kind();
   const std::size_t total = bytes_in(kind) + added - removed;
   if (kind != RowKind::message)
     return total <= (kind == RowKind::receipt ? kMaxReceiptBytes : kMaxBacklogBytes);
-  return total + bytes_in(queue) + added - removed <= kMaxOutboxBytes;
+  return total + bytes_in(queue.term()) + added - removed <= kMaxOutboxBytes;
 }
 
 server::Fullness MessageTable::fullness() const {
@@ -235,8 +234,9 @@ void MessageTable::stage(std::int64_t number, std::optional<Entry> entry) {
 // Returns what the number had before.
 std::optional<MessageTable::Entry> MessageTable::replace(std::int64_t number,
                                                          std::optional<Entry> entry) {
-  const auto in_queue = [this](const Term& queue, const auto& change) {
-    const RowKind kind = kind_of_queue(queue);
+  const auto in_queue = [this](const RowQueue& of_row, const auto& change) {
+    const RowKind kind = of_row.kind();
+    const Term& queue = of_row.term();
     if (const MessageRow* const head = head_of(queue))
       heads_.erase({turn_of(kind, head->due), head->number});
     change(queues_[queue]);
@@ -251,7 +251,7 @@ std::optional<MessageTable::Entry> MessageTable::replace(std::int64_t number,
       queue.numbers.erase(number);
       queue.bytes -= old->bytes;
     });
-    bytes_[kind_of_queue(old->row.queue)] -= old->bytes;
+    bytes_[old->row.queue.kind()] -= old->bytes;
     rows_.erase(found);
   }
   if (entry) {
@@ -260,10 +260,10 @@ std::optional<MessageTable::Entry> MessageTable::replace(std::int64_t number,
       queue.numbers.insert(number);
       queue.bytes += added.bytes;
     });
-    const RowKind kind = kind_of_queue(added.row.queue);
+    const RowKind kind = added.row.queue.kind();
     bytes_[kind] += added.bytes;
-    if (kind == RowKind::message && bytes_in(added.row.queue) > bytes_in(longest_outbox_))
-      longest_outbox_ = added.row.queue;
+    if (kind == RowKind::message && bytes_in(added.row.queue.term()) > bytes_in(longest_outbox_))
+      longest_outbox_ = added.row.queue.term();
   }
   return old;
 }

@@ -77,7 +77,7 @@ class MessageTable {
   void erase_kinds(std::initializer_list<RowKind>);
   std::size_t bytes_in(RowKind) const;
   std::size_t bytes_in(const Term& queue) const;
-  bool has_room(const Term& queue, std::size_t added, std::size_t removed) const;
+  bool has_room(const RowQueue&, std::size_t added, std::size_t removed) const;
   Term due_queues(const Term& busy, WallMs now) const;
   const MessageRow* find(const Term& number, const Term& id) const;
   const MessageRow* head_of(const Term& queue) const;

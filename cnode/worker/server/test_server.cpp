@@ -12,9 +12,9 @@ namespace {
 void ask_as_dispatcher(ChildStrand& strand, const MessageRow& row, const Term& operation,
                        const Term& job) {
   const Term request = tuple(atom("$messages"), row.is_present(), list({operation}), job);
-  const Term call = tuple(atom("$request"), row.id, integer(0), integer(0), atom("false"), request);
-  strand.push(
-      child_event::Message{tuple(atom("$gen_call"), tuple(atom("dispatcher"), row.id), call)});
+  const Term id = row.id.term();
+  const Term call = tuple(atom("$request"), id, integer(0), integer(0), atom("false"), request);
+  strand.push(child_event::Message{tuple(atom("$gen_call"), tuple(atom("dispatcher"), id), call)});
 }
 
 }  // namespace
@@ -72,7 +72,8 @@ void TestServer::postpone(ChildStrand& strand, const Term& row_id, std::int64_t 
                    std::max<std::int64_t>(delay_ms, 1)};
   for (const Rows* const rows : {&timers_, &fired_})
     for (const auto& [name, row] : *rows)
-      if (row.id == row_id) ask_as_dispatcher(strand, row, row.update(due, row.body), Term());
+      if (row.id.term() == row_id)
+        ask_as_dispatcher(strand, row, row.update(due, row.body), Term());
 }
 
 void TestServer::store(ChildStrand& strand, const ServerLedger::Write& write) {
@@ -92,7 +93,7 @@ void TestServer::store(ChildStrand& strand, const ServerLedger::Write& write) {
     } else if (kind_of_row(name) == RowKind::message) {
       const MessageRow row = MessageRow::decode(side_row);
       told_.push_back(
-          {row.queue[1], decode_whole(MessageBody::from(row.body).bytes.bytes()).value()});
+          {row.queue.target(), decode_whole(MessageBody::from(row.body).bytes.bytes()).value()});
       ask_as_dispatcher(strand, row, row.erase(), Term());
     }
   }

@@ -224,7 +224,7 @@ TEST_F(SavedMessages, TheChecksOfOneSenderShareARecentRead) {
   };
   const auto message = [](int counter) {
     return MessageRow{
-        tuple(atom("message"), atom("a")), counter, tuple(binary("o"), integer(counter)), {}, {}};
+        RowQueue(tuple(atom("message"), atom("a"))), counter, {binary("o"), counter}, {}, {}};
   };
   check("a", "o", 4);
   check("a", "o", 5);

@@ -1,0 +1,49 @@
+#include "worker/server/message_rows.h"
+
+#include <gtest/gtest.h>
+
+#include "supervisorring/external_format.h"
+
+namespace supervisorring::message_rows_test {
+namespace {
+
+Term term(const char* text) { return parse_term(text).value(); }
+
+MessageRow listed(const char* queue, const char* row) {
+  return MessageRow::from_listing(RowQueue(term(queue)), term(row));
+}
+
+TEST(MessageRows, NameTheirParts) {
+  const MessageRow message = listed("{message,{accounts,ada}}", "{7,{<<1>>,9},1000,{<<>>,0,0}}");
+  EXPECT_EQ(message.queue.kind(), RowKind::message);
+  EXPECT_EQ(message.queue.target(), term("{accounts,ada}"));
+  EXPECT_EQ(message.number, 7);
+  EXPECT_EQ(message.id, (RowId{term("<<1>>"), 9}));
+
+  const RowQueue receipts(ReceiptKey{term("{accounts,bob}"), term("<<1>>")});
+  EXPECT_EQ(receipts.term(), term("{receipt,{{accounts,bob},<<1>>}}"));
+  EXPECT_EQ(receipts.receipt().sender, term("{accounts,bob}"));
+}
+
+TEST(MessageRows, StoreTheirNotesInTheId) {
+  const MessageRow row =
+      listed("{timer,daily}", "{7,{<<1>>,9},1000,{info,<<>>,1000,0,0,#{attempts => 3}}}");
+  const Term side_row = row.encode();
+  EXPECT_EQ(decode_whole(side_row[2].bytes()).value(),
+            term("{1,{timer,daily},{<<1>>,9,#{attempts => 3}},{info,<<>>,1000,0,0}}"));
+
+  const MessageRow loaded = MessageRow::decode(side_row);
+  EXPECT_EQ(loaded.listed(), row.listed());
+  EXPECT_EQ(TimerBody::from(loaded.body).notes.retry.attempts, 3);
+}
+
+TEST(MessageRows, AreRefusedWithAWrongPart) {
+  EXPECT_THROW(RowQueue(term("{letter,x}")), BadTerm);
+  EXPECT_THROW(listed("{message,ada}", "{7,{<<1>>,9},1000,{<<>>,0,0}}"), BadTerm);
+  EXPECT_THROW(listed("{message,{accounts,ada}}", "{7,{<<1>>,nine},1000,{<<>>,0,0}}"), BadTerm);
+  EXPECT_THROW(listed("{message,{accounts,ada}}", "{7,{<<1>>,9},1000,{text,0,0}}"), BadTerm);
+  EXPECT_THROW(listed("{receipt,{{accounts,bob},origin}}", "{7,{<<1>>,9},1,{1,false}}"), BadTerm);
+}
+
+}  // namespace
+}  // namespace supervisorring::message_rows_test

@@ -27,6 +27,7 @@ class HandlerDelivery : public Delivery {
   virtual void attempt(ProcessContext&) = 0;
   virtual void bury_suspect(ProcessContext&) = 0;
   virtual void missed_turn(ProcessContext&) = 0;
+  bool has_turn() const { return turn_ != Suspects::Turn::none; }
   void end_turn(ProcessContext&) final;
   // Makes the attempt after a write that has found the first row at its server.
   void confirm(ProcessContext&, std::vector<Term> operations);

@@ -52,8 +52,14 @@ void MessageDelivery::target_activated(ProcessContext& context, const ServerAnsw
 
 // A fenced instance may list messages whose receipts are long gone, but it cannot write.
 void MessageDelivery::offer(ProcessContext& context, Duration confirmation_lasts) {
-  if (const auto marks = parts_.suspects.marks_of(context, rows_[delivered_]))
-    return delivered_ == 0 ? try_suspect(context, *marks) : acknowledge(context, std::nullopt);
+  if (const auto marks = parts_.suspects.marks_of(context, rows_[delivered_])) {
+    if (delivered_ > 0) return acknowledge(context, std::nullopt);
+    // A batch cannot shrink once it is marked.
+    const std::size_t room = std::max(parts_.windows.room(target_pid_), TargetWindows::kLeast);
+    rows_.resize(std::min(rows_.size(), room));
+    return try_suspect(context, *marks);
+  }
+
   const WallMs now = wall_ms(context);
   if (confirmed_ <= now && now < confirmed_ + confirmation_lasts) return attempt(context);
   confirm(context, {});
@@ -71,11 +77,11 @@ Term MessageDelivery::in_turn(ProcessContext& context, std::size_t index) const 
                to_term(wall_ms(context) + kReceiptIsKept));
 }
 
-// A suspect has its marks and its turn by now, and must not wait with them.
+// Only a few suspects have a turn at a time, and it would run out while they wait for room.
 void MessageDelivery::attempt(ProcessContext& context) {
   if (parts_.windows.is_overloaded(target_pid_))
     return acknowledge(context, ServerAnswer{.value = atom("overloaded")});
-  if (!marked_.empty()) return send_batch(context);
+  if (has_turn()) return send_batch(context);
 
   const std::size_t room = parts_.windows.room(target_pid_);
   if (room == 0)
@@ -83,7 +89,7 @@ void MessageDelivery::attempt(ProcessContext& context) {
                                [this, alive = shared_from_this()](ProcessContext& own) {
                                  if (!is_abandoned()) got_room(own);
                                });
-  rows_.resize(std::min(rows_.size(), delivered_ + room));
+  if (marked_.empty()) rows_.resize(std::min(rows_.size(), delivered_ + room));
   send_batch(context);
 }
 
@@ -91,7 +97,9 @@ void MessageDelivery::attempt(ProcessContext& context) {
 void MessageDelivery::got_room(ProcessContext& context) {
   if (!is_current()) return concluded(context, {});
   is_cached_pid_ = true;
-  offer(context, kConfirmationOfWaiterLasts);
+  if (marked_.empty()) offer(context, kConfirmationOfWaiterLasts);
+  else if (wall_ms(context) < confirmed_ + kConfirmationOfWaiterLasts) send_batch(context);
+  else acknowledge(context, ServerAnswer{.value = atom("overloaded")});
 }
 
 void MessageDelivery::send_batch(ProcessContext& context) {

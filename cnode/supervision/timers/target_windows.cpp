@@ -23,7 +23,7 @@ std::size_t TargetWindows::room(const Term& target) const {
 bool TargetWindows::is_overloaded(const Term& target) const {
   const auto found = windows_.find(target);
   if (found == windows_.end()) return false;
-  // Only suspects are sent beyond the window.
+  // Only suspects are sent beyond the window: with a turn, or in a batch that is already marked.
   return found->second.waiting.size() >= kMost || found->second.open > kMost;
 }
 

@@ -27,7 +27,8 @@ groups() ->
              a_repeat_counts_once, an_activation_posts_with_the_first_write,
              an_activation_leaves_a_timer_its_time],
     [{embedded, Cases ++ [a_full_backlog_fails_the_sender, bad_input_is_named,
-                          an_activation_revives_no_deleted_server]},
+                          an_activation_revives_no_deleted_server,
+                          suspects_leave_room_for_calls]},
      {postgres, Cases}].
 
 init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
@@ -51,6 +52,22 @@ messages_keep_their_order(Config) ->
         set(Go),
         eventually(fun() -> [To || #{to := {To, _}} <- list(Sender)] end, [nowhere]),
         ?assertEqual(1, run(Stuck, []))
+    end).
+
+%% After a failover all due messages are suspects, and they used to fill their target's queue.
+suspects_leave_room_for_calls(Config) ->
+    each(Config, [erlang], lasting, fun({Sup, _} = Target) ->
+        Go = occupy(Target, block),
+        Suspect = {term_to_binary({run, [{add, 1}]}), 0, 0, #{marks => {0, [], 0}}},
+        [append(new_id(Sup), lists:duplicate(20, {{message, {Sup, Target}}, Suspect}))
+         || _ <- lists:seq(1, 10)],
+
+        timer:sleep(2000),
+        Read = scripted_kit:send(Target, []),
+        set(Go),
+        %% The first window is 16, and a batch that is marked already may follow it.
+        ?assertMatch({ok, Before} when Before =< 32, scripted_kit:result(Read)),
+        await_count(Target, 200)
     end).
 
 a_failed_handler_sends_nothing(Config) ->

@@ -76,10 +76,13 @@ class SpecSource : public std::enable_shared_from_this<SpecSource> {
     return check_child_spec(spec, std::nullopt);
   }
   virtual void find_keeper(ProcessContext&, const Term& id, Found then) = 0;
+  // Lets a store that claims a new child before its start write the spec together with the claim.
+  // If it returns true, add() or retract() has to follow the start.
+  virtual bool propose(const ChildSpec& /*child*/, const Term& /*spec*/) { return false; }
   // `then` gets the keeper's answer, or an error. REQUIRES: `child` is `spec`, parsed.
   virtual void add(ProcessContext&, const ChildSpec& child, const Term& spec, Answer then) = 0;
   virtual void remove(ProcessContext&, const Term& id, Answer then) = 0;
-  // Takes back this member's add(), and leaves what another member has written for the id.
+  // Takes back this member's add() or propose(), and leaves what another member has written.
   virtual void retract(ProcessContext& context, const Term& id, Answer then) {
     remove(context, id, std::move(then));
   }

@@ -58,6 +58,10 @@ class ListOfSupervisor : public SpecSource {
   void find_keeper(ProcessContext& context, const Term&, Found then) override {
     then(context, std::optional<Term>());  // of the modules that legacy members ask for
   }
+  bool propose(const ChildSpec& child, const Term& spec) override {
+    return child.restart != RestartType::temporary && !lists_.legacy_member_up() &&
+           lists_.propose(supervisor_, child.id, spec);
+  }
   // No other member may start a temporary child when its own is lost, so none has to know it.
   void add(ProcessContext& context, const ChildSpec& child, const Term& spec,
            Answer then) override {

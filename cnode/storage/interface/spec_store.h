@@ -57,6 +57,9 @@ class SpecStore {
                      const std::optional<Term>& spec, Answer then) = 0;
   // These are as those of SpecSource.
   virtual bool adds_while_starting() const = 0;
+  virtual bool propose(const Term& /*supervisor*/, const Term& /*id*/, const Term& /*spec*/) {
+    return false;
+  }
   virtual void retract(ProcessContext&, const Term& supervisor, const Term& id, Answer then) = 0;
   virtual void confirm(ProcessContext&, const Term& supervisor, const Term& id, Answer then) = 0;
   virtual bool is_confirmed(const Term& supervisor, const Term& id) const = 0;

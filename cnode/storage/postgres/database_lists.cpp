@@ -101,6 +101,11 @@ void DatabaseLists::write(ProcessContext& context, const Term& supervisor, const
 void DatabaseLists::add(ProcessContext& context, const Term& name, const Term& given, Answer then) {
   const StartAttempt attempt = attempt_in(given).value_or(StartAttempt{});
   const Term spec = with_attempt(given, std::nullopt);
+  const auto proposal = proposals_.extract(name);
+  if (proposal && proposal.mapped()->phase == Proposal::Phase::written &&
+      proposal.mapped()->spec == given && spec_of(name) == spec)
+    return then(context, StoreResult::ok());
+
   Bytes encoded = external_form(spec);
   if (encoded.size() > replica::kMaxEntryBytes)
     return then(context, StoreResult::permanent("the child spec has more than 1 MiB"));
@@ -140,6 +145,97 @@ void DatabaseLists::confirm(ProcessContext& context, const Term& supervisor, con
   session_.submit(context, {.answer = answer,
                             .timeout = postgres::kWriteTimeout,
                             .subject = postgres::row_key(tuple(supervisor, id)).digest});
+}
+
+// ---- proposals -------------------------------------------------------------------------------
+
+// A repeat also has to void the earlier attempts, so it is left to add().
+bool DatabaseLists::propose(const Term& supervisor, const Term& id, const Term& spec) {
+  if (is_repeat(spec) || external_form(spec).size() > replica::kMaxEntryBytes) return false;
+  return proposals_.try_emplace(tuple(supervisor, id), std::make_shared<Proposal>(Proposal{spec}))
+      .second;
+}
+
+void DatabaseLists::drop_proposals(const Term& supervisor) {
+  std::erase_if(proposals_, [&](const auto& each) { return each.first[0] == supervisor; });
+}
+
+void DatabaseLists::attach_proposal(const Term& name, postgres::Request& claim) {
+  const auto found = proposals_.find(name);
+  if (found == proposals_.end()) return;
+
+  const std::shared_ptr<Proposal> proposal = found->second;
+  const StartAttempt attempt = attempt_in(proposal->spec).value_or(StartAttempt{});
+  claim.statements.push_back(
+      {postgres::kAddClaimedSpec,
+       {postgres::row_key(name).parameter(),
+        sql::bytea(external_form(with_attempt(proposal->spec, std::nullopt))),
+        sql::bytea(external_form(attempt.request)), sql::bigint(attempt.number)}});
+
+  claim.conclude = [=, this, of_claim = std::move(claim.conclude)](
+                       ProcessContext& in, const postgres::Outcome& outcome) {
+    StoreResult result = of_claim(in, outcome);
+    proposal_concluded(in, name, *proposal, outcome);
+    return result;
+  };
+  claim.answer = [proposal, of_claim = std::move(claim.answer)](ProcessContext& in,
+                                                                const StoreResult& result) {
+    if (result.is(StoreError::not_replicated) && proposal->phase == Proposal::Phase::open)
+      proposal->phase = Proposal::Phase::in_doubt;
+    of_claim(in, result);
+  };
+}
+
+void DatabaseLists::proposal_concluded(ProcessContext& context, const Term& name,
+                                       Proposal& proposal, const postgres::Outcome& outcome) {
+  const Term spec = with_attempt(proposal.spec, std::nullopt);
+  const bool has_written = !outcome.results.back().empty();
+  if (proposal.phase == Proposal::Phase::retracted) {
+    if (has_written) erase_proposed(context, name, spec, {});
+  } else if (has_written) {
+    proposal.phase = Proposal::Phase::written;
+    set_spec(context, name, spec);
+  } else if (outcome.attempt == postgres::Attempt::repeated && spec_of(name) == spec) {
+    // The spec may be that of the lost transaction, or one that another member has acknowledged.
+    proposal.phase = Proposal::Phase::in_doubt;
+  }
+}
+
+// Only a proposal is taken back. What add() has written belongs to a child that has started.
+void DatabaseLists::retract(ProcessContext& context, const Term& supervisor, const Term& id,
+                            Answer then) {
+  const Term name = tuple(supervisor, id);
+  const auto found = proposals_.extract(name);
+  if (!found) return then(context, StoreResult::ok());
+
+  Proposal& proposal = *found.mapped();
+  const Proposal::Phase before = std::exchange(proposal.phase, Proposal::Phase::retracted);
+  if (before == Proposal::Phase::written)
+    erase_proposed(context, name, with_attempt(proposal.spec, std::nullopt), std::move(then));
+  else if (before == Proposal::Phase::in_doubt) then(context, StoreError::not_replicated);
+  else then(context, StoreResult::ok());
+}
+
+void DatabaseLists::erase_proposed(ProcessContext& context, const Term& name, const Term& spec,
+                                   Answer then) {
+  // The child manager would otherwise start the child again meanwhile.
+  set_spec(context, name, std::nullopt);
+
+  const auto conclude = [=, this](ProcessContext& in, const postgres::Outcome& outcome) {
+    stored(in, name, postgres::describe_result(outcome.results[1]).spec);
+    const auto left = specs_.find(name);
+    const bool stays = left != specs_.end() && left->second == spec;
+    return stays ? StoreResult(StoreError::not_replicated) : StoreResult::ok();
+  };
+  const postgres::RowKey key = postgres::row_key(name);
+  sql::Transaction statements{
+      {postgres::kEraseClaimedSpec, {key.parameter(), sql::bytea(external_form(spec))}},
+      postgres::describe(key.digest)};
+  session_.submit(context, {.statements = std::move(statements),
+                            .conclude = conclude,
+                            .answer = std::move(then),
+                            .timeout = postgres::kWriteTimeout,
+                            .outlasts_timeout = true});
 }
 
 }  // namespace supervisorring

@@ -490,10 +490,11 @@ void PostgresStore::claim(ProcessContext& context, Contended start) {
       contended_.push_back(start);
     else start.then(in, result);
   };
-  session_.submit(
-      context,
-      {postgres::claim(key, external_form(name), takeover(now), postgres::NeedsSpec{is_listed}),
-       conclude, answer, std::max<Duration>(start.until - now, std::chrono::seconds(1))});
+  postgres::Request request{
+      postgres::claim(key, external_form(name), takeover(now), postgres::NeedsSpec{is_listed}),
+      conclude, answer, std::max<Duration>(start.until - now, std::chrono::seconds(1))};
+  if (!is_listed) lists_.attach_proposal(name, request);
+  session_.submit(context, std::move(request));
 }
 
 // A member of the view that has not declared the child does not run it.
@@ -660,6 +661,7 @@ void PostgresStore::lose(ProcessContext& context, const Term& name, Holding& own
 
 void PostgresStore::follow(ProcessContext& context, const Term& supervisor, std::uint64_t since) {
   const Supervisor* const local = tables_.table_of(supervisor);
+  if (!local) lists_.drop_proposals(supervisor);
   std::vector<Term> ids;
   if (!local || !local->recent_changes().since(since, ids)) {
     for (const auto& [name, own] : holdings_)

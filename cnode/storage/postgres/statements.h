@@ -172,6 +172,18 @@ inline constexpr const char* kAddSpec = R"(
     returning )" SUPERVISORRING_NOTIFY R"()
   select exists (table written), exists (table later))";
 
+// Follows a claim. $3 is the spec, and $4 and $5 are its request and attempt. Returns a row if it
+// wrote.
+inline constexpr const char* kAddClaimedSpec = R"(
+  update children set spec = $3 where key = $2 and holder = $1 and spec is null
+    and not exists (select from repeats where request = $4 and attempt > $5)
+  returning )" SUPERVISORRING_NOTIFY;
+
+// Takes back the spec $3, unless another member has taken the child over.
+inline constexpr const char* kEraseClaimedSpec = R"(
+  update children set spec = null where key = $2 and holder = $1 and spec = $3
+  returning )" SUPERVISORRING_NOTIFY;
+
 // $2 is the request, and $3 the attempt.
 inline constexpr const char* kVoidAttempts = R"(
   with forgotten as (

@@ -597,6 +597,7 @@ void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& 
   const auto [listed, child] = to_keep(spec, parsed);
   const auto added =
       std::make_shared<AddedChild>(parts_.spec_writer, sup_, from, listed, child, was_there);
+  if (is_new) added->propose();
   SupRequest start = SupRequest::parse(tuple(atom("start_new_child"), spec));
   start.spec = parsed;
   const auto started = [added](ProcessContext& own, const Term& result) {

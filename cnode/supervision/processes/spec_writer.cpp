@@ -80,6 +80,7 @@ void AddedChild::started(ProcessContext& context, const Term& answer) {
   started_ = answer;
   if (keeps_) return kept_ ? this->answer(context) : void();
   const StartAnswer::Kind kind = read_start_answer(answer).kind;
+  if (is_proposed_ && kind != StartAnswer::Kind::started) return retract_proposal(context);
   const Term* const id = id_in(spec_);
   const bool is_listed = id && sup_->list->keeps(*id);
   // A port program repeats the request that its predecessor has begun.
@@ -92,6 +93,15 @@ void AddedChild::started(ProcessContext& context, const Term& answer) {
   else if (was_begun || is_early) sup_->list->confirm(context, *id, when_kept());
   else if (kind == StartAnswer::Kind::started) keep(context);
   else context.reply(from_, answer);
+}
+
+// If the spec may stay, the child may yet start, so the caller hears that the outcome is unknown.
+void AddedChild::retract_proposal(ProcessContext& context) {
+  sup_->list->retract(
+      context, parsed_->id,
+      [from = from_, failure = *started_](ProcessContext& in, const StoreResult& retracted) {
+        in.reply(from, retracted ? failure : retracted.to_term());
+      });
 }
 
 void AddedChild::answer(ProcessContext& context) {

@@ -57,6 +57,8 @@ class AddedChild : public std::enable_shared_from_this<AddedChild> {
         parsed_(std::move(parsed)),
         was_there_(was_there) {}
 
+  // For a new child, before its start (SpecSource::propose).
+  void propose() { is_proposed_ = parsed_ && sup_->list->propose(*parsed_, spec_); }
   // Unless it is called before, started() does.
   void keep(ProcessContext&);
   void started(ProcessContext&, const Term& answer);  // the supervisor's to start_child
@@ -65,13 +67,14 @@ class AddedChild : public std::enable_shared_from_this<AddedChild> {
  private:
   SpecSource::Answer when_kept();
   void answer(ProcessContext&);
+  void retract_proposal(ProcessContext&);
 
   SpecWriter& spec_writer_;
   const std::shared_ptr<SupervisorState> sup_;
   const Term from_, spec_;
   const SharedSpec parsed_;
   const bool was_there_;
-  bool keeps_ = false;
+  bool keeps_ = false, is_proposed_ = false;
   std::optional<Term> started_;
   std::optional<StoreResult> kept_;
 };

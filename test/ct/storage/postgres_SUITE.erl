@@ -22,7 +22,7 @@ all() ->
      a_backup_moves_a_cluster_between_stores, a_newer_schema_is_left_alone,
      a_wrong_url_is_refused_without_its_password, the_first_schema_opens, revision_1_opens,
      revision_2_opens, an_epoch_that_arrives_after_the_handoff_counts,
-     a_booting_member_has_no_other_store].
+     a_booting_member_has_no_other_store, a_spec_is_written_with_its_claim].
 
 init_per_suite(Config) -> postgres_kit:if_installed(Config).
 end_per_suite(_Config) -> ok.
@@ -104,6 +104,40 @@ a_commit_whose_reply_was_lost_is_resolved(Config) ->
     end)),
     ?assertMatch([_, _], dropin_kit:lines(One, "PostgreSQL is available again")),
     ?assertEqual(Pid, in(One, fun() -> supervisorring:whereis_name({?SUP, 1}) end)).
+
+%% The test decides how each start ends, after it has looked at the database.
+a_spec_is_written_with_its_claim(Config) ->
+    [One] = with_children(["store1"], env(Config, #{})),
+    Added = fun() ->
+        Query = "select count(spec) from supervisorring.children",
+        list_to_integer(string:trim(postgres_kit:psql(server(Config), Query))) - length(?IDS)
+    end,
+    Start = fun(Outcome) ->
+        Spec = #{id => new, start => {?MODULE, start_when_told, []}},
+        Asker = in(One, fun() ->
+            move_kit:spawn_answering(fun() -> supervisorring:start_child(?SUP, Spec) end)
+        end),
+        eventually(One, fun() -> is_pid(whereis(starting)) end, true, 10000),
+        ?assertEqual(1, Added()),
+        in(One, fun() -> starting ! Outcome end),
+        move_kit:answer(One, Asker)
+    end,
+
+    ?assertMatch({error, {refused, _}}, Start(refuse)),
+    ?assertEqual(0, Added()),
+    ?assertEqual(length(?IDS), length(in(One, fun() -> supervisorring:which_children(?SUP) end))),
+
+    ?assertMatch({ok, _}, Start(start)),
+    ?assertEqual(1, Added()).
+
+start_when_told() ->
+    register(starting, self()),
+    Outcome = receive Told when Told =:= start; Told =:= refuse -> Told end,
+    unregister(starting),
+    case Outcome of
+        start -> saving_child:start_link();
+        refuse -> {error, refused}
+    end.
 
 %% Two members that do not know of each other are as the sides of a partition.
 two_sides_never_both_hold_a_child(Config) ->

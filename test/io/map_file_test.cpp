@@ -179,6 +179,30 @@ TEST_F(MapFileTest, AHiddenRowOrADamagedColumnNameIsCorruption) {
   }
 }
 
+TEST_F(MapFileTest, ANewOneIgnoresWhatAnInterruptedCreationHasLeft) {
+  std::ofstream(directory.path("children.db.new")) << "half a file";
+  EXPECT_EQ(rows_in(), 0U);
+  EXPECT_FALSE(std::filesystem::exists(directory.path("children.db.new")));
+  EXPECT_EQ(std::filesystem::status(directory.path("children.db")).permissions(),
+            std::filesystem::perms::owner_read | std::filesystem::perms::owner_write);
+}
+
+TEST_F(MapFileTest, ANewOneIgnoresTheLogOfADeletedOne) {
+  Bytes log_of_old;
+  {
+    const auto old = open();
+    start(*old);
+    old->write(1, rows(1, 3, 10));
+    written.get_future().wait();
+    log_of_old = bytes_of("children.db-wal");
+  }
+  ASSERT_FALSE(log_of_old.empty());
+  std::filesystem::remove(directory.path("children.db"));
+  std::ofstream(directory.path("children.db-wal"), std::ios::binary) << log_of_old;
+
+  EXPECT_EQ(rows_in(), 0U);
+}
+
 TEST_F(MapFileTest, BothVersionsHaveTheSameRows) {
   const auto rows_of = [](const char* fixture) {
     const TemporaryDirectory copy;

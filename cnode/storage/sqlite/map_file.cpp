@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "storage/embedded/limits.h"
+#include "storage/sqlite/sqlite_create.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {
@@ -18,13 +19,21 @@ store::Checksum checksum_of_row(const Bytes& key, const Bytes& value) {
   return store::checksum_of(value, store::checksum_of(key));
 }
 
+// A new file has no table, and one of version 1 has no checksums.
+constexpr const char* kTableOfVersion2 =
+    "CREATE TABLE IF NOT EXISTS rows (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID;"
+    "ALTER TABLE rows ADD COLUMN checksum INTEGER;"
+    "PRAGMA user_version = 2";
+
 }  // namespace
 
 // ---- opening ---------------------------------------------------------------------------------
 
 MapFile::OrFailure<std::unique_ptr<MapFile>> MapFile::open(const std::string& directory) {
+  const std::string path = directory + "/" + kName;
+  sqlite::create_if_missing(path, [](sqlite::Connection& file) { file.execute(kTableOfVersion2); });
   try {
-    return std::unique_ptr<MapFile>(new MapFile(directory + "/" + kName));
+    return std::unique_ptr<MapFile>(new MapFile(path));
   } catch (const Failure& failure) { return failure; }
 }
 
@@ -37,15 +46,12 @@ MapFile::MapFile(const std::string& path)
     transactions_ = count.number<std::int64_t>(0) & INT32_MAX;
 }
 
-// A new file has no table, and one of version 1 has no checksums.
 void MapFile::upgrade() {
-  database_.execute(
-      "BEGIN IMMEDIATE;"
-      "CREATE TABLE IF NOT EXISTS rows (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID;"
-      "ALTER TABLE rows ADD COLUMN checksum INTEGER");
+  database_.execute("BEGIN IMMEDIATE");
+  database_.execute(kTableOfVersion2);
   for (Query rows(database_, "SELECT key, value FROM rows WHERE checksum IS NULL"); rows.next();)
     put(rows.bytes(0), rows.bytes(1));
-  database_.execute("PRAGMA user_version = 2; COMMIT");
+  database_.execute("COMMIT");
 }
 
 std::optional<MapFile::Failure> MapFile::mark_as_lost() {

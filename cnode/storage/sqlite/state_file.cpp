@@ -6,6 +6,7 @@
 #include "storage/checkpoints/map_entries.h"
 #include "storage/embedded/table.h"
 #include "storage/sqlite/spool_file.h"
+#include "storage/sqlite/sqlite_create.h"
 #include "storage/sqlite/sqlite_purge.h"
 #include "storage/sqlite/state_writer.h"
 #include "supervisorring/external_format.h"
@@ -38,6 +39,27 @@ constexpr const char* kAddedByVersion4 =
 
 std::string about_states(const std::string& path, const char* what) {
   return "the store of checkpoints " + path + " " + what;
+}
+
+// These take effect only in a file that has no page yet.
+void choose_layout(sqlite::Connection& file) {
+  // Large states cost a third less than with 4 KiB.
+  file.execute("PRAGMA page_size = 8192");
+  // Preparing this is enough for a new file. Running it would cost a transaction of three syncs.
+  sqlite::prepare(file.get(), "PRAGMA auto_vacuum = INCREMENTAL");
+}
+
+void upgrade_state_file(sqlite::Connection& file, int version, store::CopyState if_new) {
+  file.execute("BEGIN IMMEDIATE");
+  if (version < 2) {
+    file.execute(kStateTables);
+    const std::string first = store::encode_header({.copy_state = if_new});
+    Query(file, "INSERT INTO header VALUES (1, ?, NULL)", first).next();
+  } else {
+    file.execute(kAddedByVersion4);
+  }
+  Journal(file).clear();
+  file.execute("PRAGMA user_version = 4; COMMIT");
 }
 
 // A damaged name would otherwise fail each statement with an error that is not one of corruption.
@@ -131,6 +153,10 @@ StateFile::StateFile(const std::string& directory, store::CopyState if_new,
     : directory_(directory), path_(directory + "/" + kName) {
   std::error_code ignored;
   const bool was_killed = std::filesystem::exists(path_ + "-wal", ignored);
+  const bool is_new = sqlite::create_if_missing(path_, [if_new](sqlite::Connection& file) {
+    choose_layout(file);
+    upgrade_state_file(file, 0, if_new);
+  });
   connect(if_new);
   if (Query(*file_, "SELECT 1 FROM sqlite_master WHERE name = 'rows'").next()) migrate(busy);
   check_index(*file_, busy);
@@ -141,6 +167,7 @@ StateFile::StateFile(const std::string& directory, store::CopyState if_new,
   writer_ = std::make_unique<StateWriter>(*file_, journal_, header());
   if (!store::decode_header(header())) file_->fail_as_corrupt("its journal has a wrong header");
   if (was_killed) writer_->request_purge();
+  if (is_new) writer_->begin_log();
   sqlite::leave_alone_on_close(file_->get(), false);
   file_->set_subject(about_states(path_, "is not written"));
 }
@@ -151,29 +178,13 @@ void StateFile::connect(store::CopyState if_new) {
   file_.emplace(path_, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE,
                 about_states(path_, "cannot be used"));
   sqlite::leave_alone_on_close(file_->get(), true);
-  // Large states cost a third less than with 4 KiB.
-  file_->execute("PRAGMA page_size = 8192");
-  // Preparing this is enough for a new file. Running it would cost a transaction of three syncs.
-  sqlite::prepare(file_->get(), "PRAGMA auto_vacuum = INCREMENTAL");
+  choose_layout(*file_);
   const int found =
       sqlite::open_for_writing(*file_, "the store of checkpoints " + path_, kStateFileVersion);
-  if (found < kStateFileVersion) upgrade(found, if_new);
+  if (found < kStateFileVersion) upgrade_state_file(*file_, found, if_new);
   check_tables(*file_);
   reader_.emplace(path_, SQLITE_OPEN_READONLY, about_states(path_, "cannot be read"));
   if (!store::decode_header(header())) file_->fail_as_corrupt("its header has a wrong checksum");
-}
-
-void StateFile::upgrade(int version, store::CopyState if_new) {
-  file_->execute("BEGIN IMMEDIATE");
-  if (version < 2) {
-    file_->execute(kStateTables);
-    const std::string first = store::encode_header({.copy_state = if_new});
-    Query(*file_, "INSERT INTO header VALUES (1, ?, NULL)", first).next();
-  } else {
-    file_->execute(kAddedByVersion4);
-  }
-  Journal(*file_).clear();
-  file_->execute("PRAGMA user_version = 4; COMMIT");
 }
 
 // It closes both connections.

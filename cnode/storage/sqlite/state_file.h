@@ -53,7 +53,6 @@ class StateFile final : public store::Disk {
 
  private:
   void connect(store::CopyState if_new);
-  void upgrade(int version, store::CopyState if_new);
   void make_shrinkable(const std::function<void()>& busy);
   store::Key checked_key(const sqlite::Query&) const;
   store::Row row_of(const sqlite::Query&) const;

@@ -77,6 +77,11 @@ void StateWriter::start(Written written) {
   thread_.start();
 }
 
+// After an error, the next commit begins the log, and reports what is wrong.
+void StateWriter::begin_log() {
+  thread_.post([this] { sqlite::execute(file_.get(), "PRAGMA application_id = 0"); });
+}
+
 // ---- transactions ----------------------------------------------------------------------------
 
 void StateWriter::write(store::Transaction transaction) {

@@ -32,6 +32,9 @@ class StateWriter {
   void write_to_tables(const store::Transaction&);
   // The files may have deleted states from before this start. Call it before start().
   void request_purge() { needs_purge_ = true; }
+  // The first commit to a log takes two more syncs. This has an empty one take them, while a new
+  // member still waits for other things.
+  void begin_log();
 
   void start(Written);
   void write(store::Transaction);

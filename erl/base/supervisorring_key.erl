@@ -14,25 +14,23 @@
 %% The port program refuses an id that is nested so deeply, or has a map more deeply inside.
 -define(MAX_ID_DEPTH, 9900).
 -define(MAX_MAP_DEPTH, 256).
-%% The embedded store fails with larger ones. cnode/otp/term/extent.h has the same.
--define(MAX_ID_MIB, 32).
+%% A saved reply cannot have a larger one. cnode/otp/term/extent.h has the same.
 -define(MAX_IDEMPOTENCY_KEY_MIB, 64).
 
 %% Returns an error for an id that no member can place.
 -spec check_id(term()) -> checked().
 check_id(Id) ->
-    try check_id(Id, 1), check_size("id", Id, ?MAX_ID_MIB)
+    try check_id(Id, 1)
     catch throw:Cause -> {error, {unsupported_term, Cause}}
     end.
 
 -spec check_idempotency_key(term()) -> checked().
-check_idempotency_key(Key) -> check_size("idempotency key", Key, ?MAX_IDEMPOTENCY_KEY_MIB).
-
-check_size(What, Term, MiB) ->
-    case erlang:external_size(Term) =< MiB bsl 20 of
+check_idempotency_key(Key) ->
+    case erlang:external_size(Key) =< ?MAX_IDEMPOTENCY_KEY_MIB bsl 20 of
         true -> ok;
         false ->
-            Cause = io_lib:format("the ~s is refused, since it is larger than ~b MiB", [What, MiB]),
+            Cause = io_lib:format("the idempotency key is refused, since it is larger than ~b MiB",
+                                  [?MAX_IDEMPOTENCY_KEY_MIB]),
             {error, {unsupported_term, iolist_to_binary(Cause)}}
     end.
 

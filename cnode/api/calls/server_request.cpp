@@ -104,8 +104,6 @@ ServerRequest::ServerRequest(ProcessContext& context, Term request, const CallSe
 }
 
 std::optional<Term> ServerRequest::refusal(const Term& supervisor, const Term& id) const {
-  if (const auto cause = larger_than(kMaxIdMiB, measure(id)))
-    return unsupported_term("the id is refused, since " + *cause);
   if (const auto cause = larger_than(kMaxIdempotencyKeyMiB, measure(key_)))
     return unsupported_term("the idempotency key is refused, since " + *cause);
 

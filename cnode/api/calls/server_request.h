@@ -38,8 +38,8 @@ class ServerRequest {
 
   ServerRequest(ProcessContext&, Term request, const CallSettings&);
 
-  // Returns why the request must not be sent: its id or key is too large, or that server waits for
-  // this very call.
+  // Returns why the request must not be sent: its key is too large, or that server waits for this
+  // very call.
   std::optional<Term> refusal(const Term& supervisor, const Term& id) const;
   Term next_message();
   // The last message has reached no process, so the next one is no repeat of it.

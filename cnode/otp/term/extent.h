@@ -16,7 +16,7 @@ namespace supervisorring {
 inline constexpr std::size_t kMaxSharedDepth = kMaxTermDepth - 100;
 // OTP 27 and later hold no larger integer.
 inline constexpr std::size_t kMaxIntegerBytes = 524'280;
-// The embedded store fails with larger ids and keys. supervisorring_key.erl has the same.
+// The embedded store fails with larger ids and keys. supervisorring_key.erl has the second too.
 inline constexpr std::size_t kMaxIdMiB = 32;
 inline constexpr std::size_t kMaxIdempotencyKeyMiB = 64;
 

@@ -6,6 +6,7 @@
 
 #include "otp/supervisor/start_answer.h"
 #include "otp/term/answer.h"
+#include "otp/term/extent.h"
 #include "otp/term/failure_summary.h"
 #include "placement/stats/activation_failure.h"
 #include "supervision/processes/local_sup.h"
@@ -86,6 +87,10 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
   const auto view = sup_.local->find(id);
   if (view && view->state == Supervisor::ChildState::running)
     return context.reply(from, ok_answer(view->pid));
+  if (const auto cause = larger_than(kMaxIdMiB, measure(id));
+      cause && !parts_.settings.has_database)
+    return context.reply(
+        from, tuple(atom("failed"), unsupported_term("the id is refused, since " + *cause)));
   if (const auto failing = sup_.local->failing(id))
     return context.reply(from, tuple(atom("failed"), tuple(atom("backoff"), failing->reason)));
   // Only the owner in a view knows that nobody else holds the child.

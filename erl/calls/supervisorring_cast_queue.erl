@@ -75,15 +75,28 @@ enqueue(Table, Name, Request, Deliver) ->
     _ = case ets:update_counter(Table, Key, {#queue.count, 1}, #queue{key = Key}) of
             1 ->
                 Callers = supervisorring_callers:own(),
-                New = spawn(fun() -> put('$callers', Callers), carry(Table, Key, Deliver) end),
+                New = spawn(fun() -> begin_to_carry(Table, Key, Callers, Deliver) end),
                 ets:update_element(Table, Key, {#queue.courier, New});
             _ -> true
         end,
     ets:lookup_element(Table, Key, #queue.courier) ! {?MODULE, Request},
     ok.
 
-carry(Table, {_Caller, Name} = Key, Deliver) ->
-    Request = receive {?MODULE, Next} -> Next end,
+begin_to_carry(Table, {Caller, _Name} = Key, Callers, Deliver) ->
+    put('$callers', Callers),
+    _ = monitor(process, Caller, [{tag, caller_ended}]),
+    carry(Table, Key, Deliver).
+
+%% The 'DOWN' follows all casts. It is reached only if the caller was killed between counting a cast
+%% and sending it.
+carry(Table, Key, Deliver) ->
+    receive
+        {?MODULE, Request} -> carry(Table, Key, Deliver, Request);
+        {caller_ended, _, process, _, _} ->
+            try ets:delete(Table, Key) catch error:badarg -> true end
+    end.
+
+carry(Table, {_Caller, Name} = Key, Deliver, Request) ->
     _ = try send_directly(Name, Request) orelse Deliver(Request)
         catch _:Reason ->
             logger:warning("supervisorring: a cast to ~tP is dropped: ~tP", [Name, 10, Reason, 20])

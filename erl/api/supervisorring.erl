@@ -20,7 +20,7 @@
 %% Asked of members by clients and C++ nodes.
 -export([locate/2, place/2, definition/1, store/1, resolve_id/2, stored_page/2, may_repeat/2]).
 -export([cluster/1, keep_child/3, forget_child/2, identify/2, states_page/2, carry_out_removal/2]).
--export([find_id/2, ask_encoded/2, call_outcomes/2, is_serving/0]).
+-export([find_id/2, ask_encoded/2, call_outcomes/2, is_serving/0, owners/1]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
               explained/0, plan/0, option/0]).
@@ -552,6 +552,14 @@ change(Function, Args) -> supervisorring_lookup:change(Function, Args).
 is_serving() ->
     supervisorring_member:is_here() orelse exit({noproc, {?MODULE, is_serving, []}}),
     supervisorring_member:request(is_serving, []).
+
+%% @private For a client, which keeps a copy of the supervisor's hash ring.
+-spec owners(sup()) -> supervisorring_owners:answer() | undecided.
+owners(Sup) ->
+    case supervisorring_member:runs(Sup) of
+        true -> supervisorring_inputs:request(owners, [Sup]);
+        false -> undecided
+    end.
 
 %% @private For `ringnode backup', `restore' and `remove --force' (cnode/api/data/backup.h).
 -spec store(Request :: tuple() | restart_stale) -> ok | wait | tuple().

@@ -19,7 +19,7 @@
 -module(supervisorring_ring).
 
 -export([new/0, clear/0, put/1, left/0, restrict/2, owner/2, up/0, up/1, nodes/0, view/0]).
--export([has_own_owners/1]).
+-export([has_own_owners/1, positions/1, position/1]).
 
 -export_type([ring/0, format/0]).
 
@@ -234,6 +234,15 @@ place(Sup, Id, Format) ->
         none -> supervisorring_key:digest({Sup, Id}, Format);
         Place -> Place
     end.
+
+%% @doc The points of these members, each cut to a small integer as by {@link position/1}.
+-spec positions([node()]) -> [{non_neg_integer(), node()}].
+positions(Members) ->
+    [{position(<<A:43, B:59, C:58>>), Member} || {A, B, C, Member} <- points(Members)].
+
+%% @doc The beginning of a digest.
+-spec position(Digest :: <<_:160>>) -> non_neg_integer().
+position(<<First:59, _:101>>) -> First.
 
 %% Writing
 

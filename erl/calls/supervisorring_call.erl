@@ -36,6 +36,8 @@
          until :: supervisorring_deadline:t(),
          pause = ?FIRST_PAUSE_MS :: pos_integer(),
          hops = 0 :: non_neg_integer(),
+         %% A client guesses the owner only once, since the guess may be why it has to try again.
+         guess = allowed :: allowed | made | over,
          %% When the place was first looked for at a member that had said nothing about itself.
          since = none :: none | integer(),
          %% Since when the child shows no sign of life.
@@ -230,62 +232,99 @@ find(#request{sup = Sup} = Request) ->
         false -> find_at_owner(Request)
     end.
 
-%% The owner's gate activates the server and admits the call in one exchange.
-find_on_demand(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
+find_on_demand(#request{sup = Sup, id = Id, what = {How, _}} = Before) ->
     supervisorring_callers:leave({Sup, Id}),
-    Owner = try How =:= call andalso supervisorring_lookup:find(Sup, Id, left(Request))
-            catch exit:_NoOwner -> false
-            end,
-    case Owner =/= false andalso has_gate(Owner) of
-        true -> call_at_owner(Owner, Request);
-        false when Owner =:= false -> activate(Request);
-        false ->
-            activated(supervisorring_on_demand:activate(Sup, Id, Owner, left(Request)), Request)
+    Request = Before#request{guess = over},
+    case owner_of_server(Before) of
+        {Age, Owner} when How =:= call -> call_at_owner(Owner, Age, Request);
+        {fresh, Owner} -> activate_at(Owner, Request);
+        undecided -> activate(Request)
     end.
 
-call_at_owner(Owner, #request{sup = Sup, id = Id, what = {call, Message}} = Request) ->
+%% Only a call can be repeated, so only it may go by a stale guess.
+owner_of_server(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
+    Guess = case may_guess(Request) of
+                true when How =:= call -> supervisorring_owners:guess(Sup, Id);
+                _ -> none
+            end,
+    case Guess =:= none andalso guessed_owner(Request) of
+        false -> Guess;
+        undecided ->
+            try {fresh, supervisorring_lookup:find(Sup, Id, left(Request))}
+            catch exit:_NoOwner -> undecided
+            end;
+        Owner -> {fresh, Owner}
+    end.
+
+may_guess(#request{sup = Sup, guess = Guess}) ->
+    Guess =:= allowed andalso not supervisorring_member:runs(Sup).
+
+guessed_owner(#request{sup = Sup, id = Id} = Request) ->
+    case may_guess(Request) of
+        true -> supervisorring_owners:find(Sup, Id, left(Request));
+        false -> undecided
+    end.
+
+%% The owner activates the server and makes the call in one exchange.
+call_at_owner(Owner, Age, #request{sup = Sup, id = Id, what = {call, Message}} = Request) ->
+    Key = {Sup, Id},
     Outcome = case lists:member(Owner, nodes(connected)) andalso give_up(Message) =/= [] of
-                  true -> supervisorring_first_call:call(Owner, {Sup, Id}, Message, left(Request));
+                  true -> supervisorring_first_call:call(Owner, Age, Key, Message, left(Request));
+                  false when Age =:= stale -> {unsent, none};
                   false -> {unsent, no_relay}
               end,
     case Outcome of
-        {reply, Reply} -> Reply;
+        %% A gate lends its servers by itself.
+        {reply, Reply, {go, _Pid}} -> Reply;
+        {reply, Reply, {pid, _} = Place} -> supervisorring_places:learn(Key, Place), Reply;
         {down, Pid, noproc} -> confirm_undelivered(Pid, noproc, Request), again(Request);
         {down, _Pid, Why} -> exit({Why, {supervisorring, call, []}});
-        {unsent, no_relay} ->
-            enter(Owner, {activate, make_ref(), supervisorring_places:borrower()}, Request);
+        {unsent, no_relay} -> call_in_steps(Owner, Request);
         {unsent, none} -> activate(Request);
         {unsent, Way} -> sent_on(Way, Request)
+    end.
+
+call_in_steps(Owner, #request{sup = Sup} = Request) ->
+    case has_gate(Sup, Owner) of
+        true -> enter(Owner, {activate, make_ref(), supervisorring_places:borrower()}, Request);
+        false -> activate_at(Owner, Request)
     end.
 
 -spec relay(Args :: [term()]) -> supervisorring_first_call:outcome().
 relay([Key, Request, Caller, Borrower, Timeout]) ->
     supervisorring_first_call:serve(Key, Request, Caller, Borrower, Timeout).
 
-has_gate(Node) ->
+has_gate(Sup, Node) ->
     case supervisorring_member:is_here() of
         true -> supervisorring_routing:has_gate(Node) =:= true;
-        false -> supervisorring_places:knows_gate(Node)
+        false ->
+            supervisorring_places:knows_gate(Node) orelse supervisorring_owners:has_gate(Sup, Node)
     end.
 
-activate(#request{sup = Sup, id = Id} = Request) ->
-    activated(supervisorring_on_demand:activate(Sup, Id, left(Request)), Request).
+activate(Request) -> activate_at(undecided, Request).
+
+activate_at(Owner, #request{sup = Sup, id = Id} = Request) ->
+    activated(supervisorring_on_demand:activate(Sup, Id, Owner, left(Request)), Request).
 
 activated(undefined, Request) ->
     again(Request);
 activated(Pid, #request{sup = Sup, id = Id} = Request) ->
-    Place = case supervisorring_member:runs(Sup) of
-                true -> place_of(Pid);
-                false -> supervisorring_client:ask(place, [Sup, Id], left(Request))
+    Place = case {supervisorring_member:runs(Sup), has_gate(Sup, node(Pid))} of
+                {true, _} -> place_of(Pid);
+                {false, true} -> {gate, node(Pid)};
+                {false, false} -> supervisorring_client:ask(place, [Sup, Id], left(Request))
             end,
     supervisorring_places:learn({Sup, Id}, Place),
     case Place of undefined -> again(Request); _ -> go(Place, Request) end.
 
 find_at_owner(#request{sup = Sup, id = Id} = Request) ->
-    Owner = owner(Request),
-    Place = place_at(Owner, Request),
+    Guess = guessed_owner(Request),
+    {Place, Guessed} = case Guess =/= undecided andalso has_gate(Sup, Guess) of
+                           true -> {{gate, Guess}, made};
+                           false -> {place_at(owner(Request), Request), over}
+                       end,
     supervisorring_places:learn({Sup, Id}, Place),
-    go(Place, Request).
+    go(Place, Request#request{guess = Guessed}).
 
 %% `false': this node is a client.
 owner(#request{sup = Sup, id = Id} = Request) ->
@@ -371,6 +410,7 @@ sent_on(full, _Request) ->
 look(#request{sup = Sup, id = Id} = Request) ->
     case supervisorring_member:runs(Sup) of
         true -> go(place(Sup, Id, Request#request.until), Request);
+        false when Request#request.guess =:= made -> find(Request);
         false -> not_running(Request)
     end.
 

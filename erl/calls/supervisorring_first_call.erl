@@ -1,28 +1,40 @@
 %% Takes the gate's ticket and makes the call on a server's owner, for a caller on another node that
 %% knows no instance. The caller would need a round trip for each.
+%% cnode/api/calls/relayed_call.h is the same on a C node.
 -module(supervisorring_first_call).
 
--export([call/4, serve/5]).
+-export([call/5, serve/5]).
 
 %% `unsent' has the gate's answer, or `no_relay'. After `down', the request may have run.
--type outcome() :: {reply, term()} | {down, pid(), Reason :: term()} | {unsent, Way :: term()}.
+-type outcome() :: {reply, term(), {go | pid, pid()}} | {down, pid(), Reason :: term()}
+                 | {unsent, Way :: term()}.
 -export_type([outcome/0]).
 
 %% Only a call that takes longer is worth the signals of a monitor of its caller.
 -define(PROMPT_MS, 1000).
 
 %% Exits if the outcome is unknown, so the request must be one that can be repeated.
--spec call(Owner :: node(), supervisorring:child_name(), Request :: term(), timeout()) -> outcome().
-call(Owner, Key, Request, Timeout) ->
+-spec call(Owner :: node(), fresh | stale, supervisorring:child_name(), Request :: term(),
+           timeout()) -> outcome().
+call(Owner, Age, {Sup, Id} = Key, Request, Timeout) ->
     Args = [Key, Request, self(), supervisorring_places:borrower(), Timeout],
-    %% Release 0.6 would search its code path for this module at every call, but it has that one.
-    Relay = fun() -> erpc:call(Owner, supervisorring_call, relay, [Args]) end,
+    Relay = fun() ->
+        %% Release 0.6 would search its code path for this module at every call, but has that one.
+        Sent = erpc:send_request(Owner, supervisorring_call, relay, [Args]),
+        case Age =:= fresh orelse supervisorring_owners:find(Sup, Id, Timeout) =:= Owner of
+            true -> erpc:receive_response(Sent);
+            false -> exit(owner_changed)
+        end
+    end,
     try supervisorring_step:run(Owner, Relay, Timeout, [down]) of
         {ok, Outcome} -> Outcome;
         {error, Why} -> exit({Why, {supervisorring, call, []}})
     catch
         error:{exception, undef, _} -> {unsent, no_relay};
-        error:{erpc, system_limit} -> {unsent, no_relay};
+        %% No process was spawned. The request by itself shows why.
+        error:{erpc, Refusal} when Refusal =/= noconnection -> {unsent, no_relay};
+        %% A C node replaces a reply that this node could not decode by the reason for that.
+        exit:{signal, Why} -> exit({Why, {supervisorring, call, []}});
         _:Why -> exit({Why, {supervisorring, call, []}})
     end.
 
@@ -59,7 +71,7 @@ call_as(Caller, Pid, Request, Deadline) ->
 
 await(Alias, Pid, Timeout) ->
     receive
-        {[alias | Alias], Reply} -> {reply, Reply};
+        {[alias | Alias], Reply} -> {reply, Reply, {go, Pid}};
         {'DOWN', _OfServerOrCaller, _, _, Reason} -> {down, Pid, Reason}
     after Timeout -> none
     end.

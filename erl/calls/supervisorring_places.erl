@@ -195,6 +195,7 @@ init([]) ->
     supervisorring_waiters:new(),
     supervisorring_acks:new(),
     supervisorring_cast_queue:new(),
+    supervisorring_owners:new(),
     _ = net_kernel:monitor_nodes(true, [{node_type, all}]),
     erlang:send_after(?SWEEP_MS, self(), sweep),
     {ok, #state{}}.

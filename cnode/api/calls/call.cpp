@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "api/calls/relayed_call.h"
 #include "api/calls/remote_requests.h"
 #include "api/calls/retried_call.h"
 #include "api/calls/server_call.h"
@@ -22,9 +23,12 @@ constexpr std::chrono::seconds kAtHostTimeout{25};
 
 class ChildCall final : public RetriedCall {
  public:
-  ChildCall(const SupervisorState* sup, std::vector<Term> arguments, Duration timeout, RpcDone done)
-      : RetriedCall(std::move(arguments), timeout, kFirstPause, std::move(done)) {
-    if (sup != nullptr) report_to(sup->servers);
+  ChildCall(const Supervisors& supervisors, OwnerResolver& resolver, std::vector<Term> arguments,
+            Duration timeout, RpcDone done)
+      : RetriedCall(std::move(arguments), timeout, kFirstPause, std::move(done)),
+        supervisors_(supervisors),
+        resolver_(resolver) {
+    if (supervisor() != nullptr) report_to(supervisor()->servers);
   }
 
  private:
@@ -32,17 +36,43 @@ class ChildCall final : public RetriedCall {
     Term pid, reason;
   };
 
+  SupervisorState* supervisor() const { return supervisors_.find(arguments_[0]); }
+
   void attempt(ProcessContext& context) override {
     if (const auto ended = std::exchange(undecided_, std::nullopt))
       return ask_holder(context, *ended);
+    if (std::exchange(is_first_attempt_, false) && call_as_before(context)) return;
     context.erpc(context.node_name(), atom("supervisorring"), atom("place"),
                  {arguments_[0], arguments_[1]}, left(context),
                  [this](ProcessContext& own, const CallResult& place) {
                    if (!place.ok) return pass_on(own, place);
+                   if (place.value.is_tagged("gate", 2) || place.value.is_tagged("pid", 2))
+                     remember(own, place.value[1]);
                    if (place.value.is_tagged("gate", 2)) return call_there(own, place.value[1]);
                    if (place.value.is_tuple(2)) return call(own, place.value[1]);
                    ask_owner(own);
                  });
+  }
+
+  // Returns false unless the child has been found at its owner lately.
+  bool call_as_before(ProcessContext& context) {
+    SupervisorState* const sup = supervisor();
+    if (sup == nullptr || !sup->runs()) return false;
+    const auto owner = resolver_.owner_of(*sup, arguments_[1]).node;
+    if (!owner || *owner == context.node_name() || !context.is_connected(*owner)) return false;
+
+    // A handoff or a failover changes the owner, so the old instance gets no further call.
+    const auto cached = sup->called_children.find(arguments_[1], context.time().now);
+    if (!cached || (cached->is_pid() ? cached->node() : *cached) != *owner) return false;
+    if (cached->is_pid()) call(context, *cached);
+    else call_there(context, *owner);
+    return true;
+  }
+
+  // `place` is the child's pid, or the BEAM that makes the calls.
+  void remember(ProcessContext& context, const Term& place) const {
+    if (SupervisorState* const sup = supervisor())
+      sup->called_children.add(arguments_[1], place, context.time().now);
   }
 
   // Only its owner knows whether the child is in backoff.
@@ -75,6 +105,8 @@ class ChildCall final : public RetriedCall {
     context.call(pid, arguments_[2], {left(context)},
                  [this, pid](ProcessContext& own, const CallResult& result) {
                    if (result.ok) return pass_on(own, result);
+                   if (SupervisorState* const sup = supervisor())
+                     sup->called_children.erase(arguments_[1]);
                    if (mutated(Mutation::repeat_call)) return again(own);
                    if (!reads_as_undelivered(result.value)) return fail(own, result.value);
                    ask_holder(own, {pid, result.value});
@@ -101,6 +133,9 @@ class ChildCall final : public RetriedCall {
     else finish(context, RpcError{atom("error"), value});
   }
 
+  const Supervisors& supervisors_;
+  OwnerResolver& resolver_;
+  bool is_first_attempt_ = true;
   std::optional<Ended> undecided_;  // its supervisor has yet to hear of the exit
 };
 
@@ -154,7 +189,9 @@ void begin_call(ProcessContext& context, CallParts parts, std::vector<Term> argu
     call =
         make_server_call(parts.supervisors, parts.resolver, std::move(arguments), settings, done);
   else if (settings.needs_server()) return done(RpcError{atom("error"), atom("not_on_demand")});
-  else call = std::make_unique<ChildCall>(sup, std::move(arguments), settings.timeout, done);
+  else
+    call = std::make_unique<ChildCall>(parts.supervisors, parts.resolver, std::move(arguments),
+                                       settings.timeout, done);
   if (!context.spawn(std::move(call), {})) done(RpcError{atom("error"), atom("system_limit")});
 }
 
@@ -226,6 +263,7 @@ void define_call(Node& node, const Supervisors& supervisors, OwnerResolver& reso
   };
   node.define_function("supervisorring", "call", 4, call);
   define_call_outcomes(node, supervisors);
+  define_relay(node, supervisors);
   node.define_function(
       "supervisorring", "is_serving", 0,
       [&availability](ProcessContext& context, const std::vector<Term>&, const RpcDone& done) {

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/calls/relayed_call.h"
 #include "api/calls/retried_call.h"
 #include "api/data/stored_state.h"
 #include "otp/term/answer.h"
@@ -57,6 +58,12 @@ class AtHost : public RetriedCall {
     again(context);
   }
 
+  // A request guesses only once, since the guess may be why it has to try again.
+  std::optional<Term> guess_owner(ProcessContext& context) {
+    if (std::exchange(has_guessed_, true)) return std::nullopt;
+    return remote_.owners().guess(context, host_.node, supervisor(), id());
+  }
+
   // The host routes this to the server's holder or owner.
   void activate(ProcessContext& context, Found then) {
     context.call(tuple(supervisor(), host_.node), tuple(atom("activate"), id()),
@@ -100,9 +107,11 @@ class AtHost : public RetriedCall {
   }
 
   const bool awaits_supervisor_;
+  bool has_guessed_ = false;
 };
 
-// A call to a server on demand goes straight to its process. Any other is made by the host.
+// A call to a server on demand goes straight to its process, or is relayed by its owner. Any other
+// is made by the host.
 class RemoteCall final : public AtHost {
  public:
   using AtHost::AtHost;
@@ -117,10 +126,34 @@ class RemoteCall final : public AtHost {
     if (!request_) request_.emplace(context, message(), settings_);
     if (const auto refusal = request_->refusal(supervisor(), id())) return fail(context, *refusal);
     const auto place = remote_.place(child());
-    if (!place || !context.is_connected(place->pid.node()))
+    if (place && !place->needs_ticket && context.is_connected(place->pid.node()))
+      call(context, place->pid);
+    else if (const auto owner = guess_owner(context)) relay(context, *owner);
+    else find_and_call(context);
+  }
+
+  void relay(ProcessContext& context, const Term& owner) {
+    member_ = owner;
+    relay_call(context, owner, child(), request_->next_message(), patience(context),
+               [this](ProcessContext& own, const CallResult& result) {
+                 const RelayOutcome outcome = RelayOutcome::of(result);
+                 if (outcome.kind == RelayOutcome::Kind::not_started)
+                   return fail(own, outcome.answer.value);
+                 if (outcome.kind == RelayOutcome::Kind::unsent) {
+                   request_->undelivered();
+                   return find_and_call(own);
+                 }
+                 if (const auto& instance = outcome.replied)
+                   remote_.learn_place(child(), {instance->pid, instance->needs_ticket});
+                 answered(own, outcome.answer);
+               });
+  }
+
+  void find_and_call(ProcessContext& context) {
+    const auto place = remote_.place(child());
+    if (place && context.is_connected(place->pid.node())) enter(context, place->pid.node());
+    else
       activate(context, [this](ProcessContext& own, const Term& pid) { enter(own, pid.node()); });
-    else if (place->needs_ticket) enter(context, place->pid.node());
-    else call(context, place->pid);
   }
 
   // A handoff on a BEAM waits only for the calls that have a ticket. A C node gives none.
@@ -143,13 +176,17 @@ class RemoteCall final : public AtHost {
   void call(ProcessContext& context, const Term& pid) {
     member_ = pid.node();
     context.call(pid, request_->next_message(), {patience(context)},
-                 [this, pid](ProcessContext& own, const CallResult& answer) {
-                   using Kind = ServerRequest::Verdict::Kind;
-                   const auto [kind, value] = request_->read(own, answer);
-                   if (kind == Kind::retry) look_again(own, answer);
-                   else if (kind == Kind::reply) finish(own, value);
-                   else fail(own, value);
-                 });
+                 [this](ProcessContext& own, const CallResult& answer) { answered(own, answer); });
+  }
+
+  void answered(ProcessContext& context, const CallResult& answer) {
+    using Kind = ServerRequest::Verdict::Kind;
+    const auto [kind, value] = request_->read(context, answer);
+    if (kind == Kind::retry) return look_again(context, answer);
+    if (kind == Kind::failure) return fail(context, value);
+
+    remote_.note_reply(member_, context.time().now);
+    finish(context, value);
   }
 
   void look_again(ProcessContext& context, const CallResult& answer) {
@@ -180,8 +217,16 @@ class RemoteCast final : public AtHost {
 
  private:
   void attempt_at_host(ProcessContext& context) override {
-    if (host_.is_on_demand)
+    // A cast to a member that hangs would be lost, while a lookup is repeated elsewhere.
+    const auto place = remote_.place(child());
+    is_cached_ = place && remote_.is_known_up(place->pid.node(), context.time().now) &&
+                 context.is_connected(place->pid.node());
+    if (is_cached_) return deliver(context, place->pid);
+
+    if (host_.is_on_demand) {
+      if (const auto owner = guess_owner(context)) host_.node = *owner;
       return activate(context, [this](ProcessContext& own, const Term& pid) { deliver(own, pid); });
+    }
     ask(context, "whereis", {supervisor(), id()}, patience(context),
         [this](ProcessContext& own, const CallResult& answer) {
           if (!answer.ok) try_other_host(own);
@@ -200,7 +245,8 @@ class RemoteCast final : public AtHost {
     context.call(gate_of(pid.node()), tuple(atom("cast"), child(), message(), atom("now")),
                  {left(context)}, [this, pid](ProcessContext& own, const CallResult& answer) {
                    const bool has_no_gate = !answer.ok && answer.value.is_atom("noproc");
-                   if (has_no_gate && !host_.is_on_demand) {
+                   note_place(own, pid, answer.ok && answer.value.is_atom("ok"));
+                   if (has_no_gate && !host_.is_on_demand && !is_cached_) {
                      own.cast(pid, message());
                      finish(own, atom("ok"));
                    } else if (answer.ok && answer.value.is_atom("ok")) finish(own, answer.value);
@@ -208,6 +254,16 @@ class RemoteCast final : public AtHost {
                    else fail(own, answer.value);
                  });
   }
+
+  void note_place(ProcessContext& context, const Term& pid, bool is_there) {
+    if (!is_there) return remote_.drop_place(child());
+    remote_.note_reply(pid.node(), context.time().now);
+    // The gate's answer does not tell whether calls can do without a ticket.
+    const auto known = remote_.place(child());
+    if (!known || known->pid != pid) remote_.learn_place(child(), {pid, true});
+  }
+
+  bool is_cached_ = false;
 };
 
 // The host takes the steps, since this node may end between them.

@@ -9,6 +9,7 @@ namespace {
 // They take about 20 MiB.
 constexpr std::size_t kMostRemotePlaces = 100'000;
 constexpr Duration kBetweenSearches = std::chrono::milliseconds(20);
+constexpr Duration kReplyProvesLife = std::chrono::seconds(1);
 // It includes the setup of a connection.
 constexpr Duration kDefinitionTimeout = std::chrono::seconds(10);
 
@@ -76,6 +77,18 @@ std::optional<RemoteSupervisors::Host> RemoteSupervisors::host(ProcessContext& c
 
 void RemoteSupervisors::drop_host(const Term& supervisor, const Term& node) {
   std::erase_if(known_[supervisor].hosts, [&](const Host& each) { return each.node == node; });
+}
+
+void RemoteSupervisors::note_reply(const Term& node, Instant now) {
+  // Each deploy may bring new names.
+  if (!replied_at_.contains(node))
+    std::erase_if(replied_at_, [&](const auto& each) { return !is_known_up(each.first, now); });
+  replied_at_[node] = now;
+}
+
+bool RemoteSupervisors::is_known_up(const Term& node, Instant now) const {
+  const auto found = replied_at_.find(node);
+  return found != replied_at_.end() && now - found->second < kReplyProvesLife;
 }
 
 std::optional<RemoteSupervisors::Place> RemoteSupervisors::place(const Term& child) const {

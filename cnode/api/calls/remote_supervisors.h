@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/calls/owner_guesses.h"
 #include "otp/node/process.h"
 
 namespace supervisorring {
@@ -42,6 +43,13 @@ class RemoteSupervisors {
   void drop_host(const Term& supervisor, const Term& node);
   std::optional<Absence> absence(const Term& supervisor) { return known_[supervisor].absence; }
 
+  OwnerGuesses& owners() { return owners_; }
+
+  // Nobody tells a client that a member hangs. One that has replied more recently than a failover
+  // takes cannot have lost its children unnoticed.
+  void note_reply(const Term& node, Instant now);
+  bool is_known_up(const Term& node, Instant now) const;
+
   // `child` is {Supervisor, Id}.
   std::optional<Place> place(const Term& child) const;
   void learn_place(const Term& child, Place);
@@ -59,6 +67,8 @@ class RemoteSupervisors {
 
   const std::function<std::vector<Term>()> candidates_;
   std::unordered_map<Term, Known> known_;
+  OwnerGuesses owners_;
+  std::unordered_map<Term, Instant> replied_at_;  // by node
   std::unordered_map<Term, Place> places_;
   std::unordered_set<Term> nodes_with_places_;
 };

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/calls/relayed_call.h"
 #include "api/calls/retried_call.h"
 #include "otp/term/extent.h"
 #include "worker/server/server_protocol.h"
@@ -32,7 +33,7 @@ class ServerCall final : public RetriedCall {
   static constexpr Duration kFirstPause = std::chrono::milliseconds(2);
 
   RepeatableCalls& calls() const { return supervisors_.find(arguments_[0])->repeatable_calls; }
-  RecentPids& recent() const { return supervisors_.find(arguments_[0])->called_servers; }
+  RecentPids& recent() const { return supervisors_.find(arguments_[0])->called_children; }
 
   void attempt(ProcessContext& context) override {
     const auto owner = resolver_.owner_of(*supervisors_.find(arguments_[0]), arguments_[1]);
@@ -44,8 +45,27 @@ class ServerCall final : public RetriedCall {
     // A handoff or a failover changes the owner, so the old instance gets no further call.
     const auto cached = recent().find(arguments_[1], context.time().now);
     if (cached && cached->node() == *owner.node) return call(context, *cached);
+    if (*owner.node == context.node_name()) activate(context, *owner.node);
+    else relay(context, *owner.node);
+  }
 
-    calls().call(context, tuple(arguments_[0], *owner.node), tuple(atom("activate"), arguments_[1]),
+  void relay(ProcessContext& context, const Term& owner) {
+    const auto relayed = [this, owner](ProcessContext& own, const CallResult& result) {
+      const RelayOutcome outcome = RelayOutcome::of(result);
+      if (outcome.kind == RelayOutcome::Kind::not_started) return fail(own, outcome.answer.value);
+      if (outcome.kind == RelayOutcome::Kind::unsent) {
+        request_->undelivered();
+        return activate(own, owner);
+      }
+      if (outcome.replied) recent().add(arguments_[1], outcome.replied->pid, own.time().now);
+      answered(own, outcome.answer);
+    };
+    relay_call(context, owner, tuple(arguments_[0], arguments_[1]), request_->next_message(),
+               left(context), calls().guard(context, owner, relayed));
+  }
+
+  void activate(ProcessContext& context, const Term& owner) {
+    calls().call(context, tuple(arguments_[0], owner), tuple(atom("activate"), arguments_[1]),
                  left(context), [this](ProcessContext& own, const CallResult& answer) {
                    if (answer.ok && answer.value.is_tagged("ok", 2))
                      return activated(own, answer.value[1]);
@@ -63,15 +83,17 @@ class ServerCall final : public RetriedCall {
 
   void call(ProcessContext& context, const Term& pid) {
     calls().call(context, pid, request_->next_message(), left(context),
-                 [this, pid](ProcessContext& own, const CallResult& answer) {
-                   using Kind = ServerRequest::Verdict::Kind;
-                   const auto [kind, value] = request_->read(own, answer);
-                   if (kind == Kind::reply) return finish(own, value);
+                 [this](ProcessContext& own, const CallResult& answer) { answered(own, answer); });
+  }
 
-                   recent().erase(arguments_[1]);
-                   if (kind == Kind::retry) again(own);
-                   else fail(own, value);
-                 });
+  void answered(ProcessContext& context, const CallResult& answer) {
+    using Kind = ServerRequest::Verdict::Kind;
+    const auto [kind, value] = request_->read(context, answer);
+    if (kind == Kind::reply) return finish(context, value);
+
+    recent().erase(arguments_[1]);
+    if (kind == Kind::retry) again(context);
+    else fail(context, value);
   }
 
   const Supervisors& supervisors_;

@@ -4,6 +4,7 @@
 #include "api/admin/explain.h"
 #include "api/calls/call.h"
 #include "api/calls/exec.h"
+#include "api/calls/owner_guesses.h"
 #include "api/calls/removal.h"
 #include "api/data/store_proxy.h"
 #include "cluster/member/peer_messages.h"
@@ -481,6 +482,7 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
   define_elixir_supervisor(node, state);
   define_call(node, state->supervisors, state->resolver, state->ambiguous_exits,
               state->availability, state->ring);
+  define_owners(node, state->supervisors, state->resolver, state->peers, state->availability);
   define_explain(node, {state->ring, state->peers, state->supervisors, state->resolver,
                         state->draining, state->faults, state->stores, state->workers});
   define_exec(node, state->supervisors);

@@ -55,7 +55,8 @@ void Calls::call(ProcessEntry& self, const Term& to, const Term& request, CallOp
   const bool by_alias =
       !remote || kernel_.connections.offers(remote_pid ? to.node() : to[1], DFLAG_ALIAS);
   const Term tag = by_alias ? Term::list({atom("alias")}, ref) : ref;
-  kernel_.send(self.pid, to, tuple(atom("$gen_call"), tuple(self.pid, tag), request), Connect::yes);
+  const Term& caller = !remote && options.on_behalf_of.is_pid() ? options.on_behalf_of : self.pid;
+  kernel_.send(self.pid, to, tuple(atom("$gen_call"), tuple(caller, tag), request), Connect::yes);
 }
 
 void Calls::erpc(ProcessEntry& self, const Term& node, const Term& module, const Term& function,

@@ -61,6 +61,8 @@ struct SpawnOptions {
 
 struct CallOptions {
   Duration timeout = std::chrono::seconds(5);
+  // The pid that a process of this node sees as its caller. The reply still comes here.
+  Term on_behalf_of = {};
 };
 
 struct CallResult {

@@ -1,6 +1,7 @@
-// RecentPids: the instances that recent activations have given. Any of them may have ended since.
+// RecentPids: the instances that recent lookups have given. Any of them may have ended since. For a
+// child that only its BEAM may call, that node takes the place of the pid.
 //
-// Only busy servers gain from a cached pid, so the cache is small and is often emptied.
+// Only busy children gain from a cached pid, so the cache is small and is often emptied.
 #pragma once
 
 #include <cstddef>

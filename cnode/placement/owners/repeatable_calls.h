@@ -18,6 +18,8 @@ class RepeatableCalls {
   // Works like ProcessContext::call(). `to` is a pid or {Name, Node}.
   void call(ProcessContext&, const Term& to, const Term& request, Duration timeout,
             CallContinuation then);
+  // Returns the continuation for a request of any other kind to that node.
+  CallContinuation guard(ProcessContext&, const Term& node, CallContinuation then);
   // Fails the calls to members that are neither up nor in the view.
   void fail_unless_member(ProcessContext&, const RingView&, const View&);
 

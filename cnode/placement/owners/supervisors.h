@@ -65,7 +65,7 @@ struct SupervisorState {
   std::unique_ptr<ChildManager> manager;
   Router router{*this};
   RepeatableCalls repeatable_calls;
-  RecentPids called_servers;       // by id, on other members
+  RecentPids called_children;      // by id, on other members
   std::uint64_t times_fenced = 0;  // as far as the manager has been told
   PostBox manager_box;
   // The manager is spawned, and the local supervisor may get requests before it has started.

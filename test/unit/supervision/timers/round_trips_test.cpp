@@ -1,9 +1,12 @@
 // The round trips of requests and saved messages, on three C nodes under `quorum`.
 #include <gtest/gtest.h>
 
+#include <optional>
 #include <string>
+#include <variant>
 #include <vector>
 
+#include "api/calls/remote_requests.h"
 #include "sim_cluster.h"
 #include "supervisorring/external_format.h"
 
@@ -62,6 +65,81 @@ TEST_F(RoundTrips, AWarmReadTakesOneAndAWarmSaveTwo) {
   cluster.network().set_delay(kRoundTrip / 2);
   EXPECT_EQ(trips_of("get_state"), 1);
   EXPECT_EQ(trips_of(save), 2);
+}
+
+TEST_F(RoundTrips, AFirstSaveTakesThreeAndASecondTwo) {
+  cluster.network().set_delay(kRoundTrip / 2);
+  EXPECT_EQ(trips_of(save), 3);
+  EXPECT_EQ(trips_of(save), 2);
+}
+
+// The caller's node also acts as a client, which knows only the third member.
+struct RoundTripsOfAClient : RoundTrips {
+  RoundTripsOfAClient() : remote([] { return std::vector{atom(kThird)}; }) {}
+
+  void SetUp() override {
+    RoundTrips::SetUp();
+    request(make_remote_call, id_on(kCaller), "get_state");
+    cluster.advance(milliseconds(100));
+    cluster.network().set_delay(kRoundTrip / 2);
+  }
+
+  // Returns the round trips.
+  std::int64_t request(decltype(&make_remote_call) make, const std::string& server,
+                       const std::string& text) {
+    const Instant began = cluster.network().time().now;
+    reply.reset();
+    const RpcDone done = [this](const std::variant<Term, RpcError>& result) {
+      reply = std::get<Term>(result);
+    };
+    cluster.network().run(kCaller, [&, this](ProcessContext& context) {
+      const Term supervisor = atom(sim::kSupervisor), message = parse_term(text).value();
+      context.spawn(make({remote, supervisor, atom(server), message, {seconds(20)}, true, done}),
+                    {});
+    });
+    EXPECT_TRUE(cluster.run_until([this] { return reply.has_value(); }, seconds(20)));
+    return (cluster.network().time().now - began) / kRoundTrip;
+  }
+
+  RemoteSupervisors remote;
+  std::optional<Term> reply;
+};
+
+TEST_F(RoundTripsOfAClient, AreThoseOfAMember) {
+  EXPECT_EQ(request(make_remote_call, id, save), 3);
+  EXPECT_EQ(request(make_remote_call, id, save), 2);
+  EXPECT_EQ(request(make_remote_call, id, "get_state"), 1);
+  EXPECT_EQ(request(make_remote_cast, id, "increment"), 1);
+}
+
+TEST_F(RoundTripsOfAClient, AnOutdatedRingLosesNoCall) {
+  cluster.start("d@h4", kCaller);
+  cluster.advance(seconds(15));
+
+  request(make_remote_call, id_on("d@h4"), "{increment,7}");
+  request(make_remote_call, id_on("d@h4"), "get_state");
+  EXPECT_EQ(to_text(*reply), "[7]");
+}
+
+TEST(RoundTripsToAChild, AreOneOnceItHasBeenFound) {
+  sim::SimCluster cluster{{.children = 12}};
+  cluster.start(RoundTrips::kCaller);
+  cluster.start(RoundTrips::kOwner, RoundTrips::kCaller);
+  cluster.advance(seconds(15));
+  const Term id = atom(*cluster.copies(RoundTrips::kOwner).begin());
+  const auto increment = [&] {
+    return cluster.rpc(RoundTrips::kCaller, "call",
+                       {atom(sim::kSupervisor), id, atom("increment"), integer(5'000)});
+  };
+  EXPECT_EQ(increment(), integer(1));
+
+  cluster.network().set_delay(RoundTrips::kRoundTrip / 2);
+  const Instant began = cluster.network().time().now;
+  EXPECT_EQ(increment(), integer(2));
+  EXPECT_EQ((cluster.network().time().now - began) / RoundTrips::kRoundTrip, 1);
+
+  cluster.crash_child(RoundTrips::kOwner, std::string(id.atom_name()));
+  EXPECT_EQ(increment(), integer(1));
 }
 
 TEST_F(RoundTrips, AFarThirdMemberAddsNone) {

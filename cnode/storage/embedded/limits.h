@@ -20,6 +20,8 @@ inline constexpr Duration kRetryDisk = std::chrono::seconds(1);
 inline constexpr Duration kLagTime = std::chrono::milliseconds(100);
 // Writes wait for the previous message to be confirmed, so that they share one, but no longer.
 inline constexpr Duration kGatherChanges = std::chrono::milliseconds(10);
+// A member on which synced writes do not wait gets them in batches, with this delay at most.
+inline constexpr Duration kGatherForSpare = std::chrono::milliseconds(50);
 // A writer that waits for the disks gets one answer instead of two, if the sync ends this soon.
 inline constexpr Duration kAwaitSync = std::chrono::milliseconds(5);
 // Changes that another member has are probably on their way, and are fetched only after this.

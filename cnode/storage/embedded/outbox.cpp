@@ -11,6 +11,9 @@ namespace {
 
 // Without this, empty messages to a member that hangs would never fill its window.
 constexpr std::size_t kMessageOverhead = 256;
+// A write that takes so much longer than the one that chose the spares needs them after all.
+constexpr int kPatienceFactor = 3;
+constexpr Duration kLeastPatience = std::chrono::milliseconds(10);
 
 }  // namespace
 
@@ -36,6 +39,7 @@ void Outbox::add(Change change, Instant now) {
 Round Outbox::add_barrier(Instant now) {
   // Without voters, a write commits only when all members have it, so no read can be behind.
   if (group_.voters.empty()) return passed_;
+  end_sparing();
   if (!gathered_since_) gathered_since_ = now;
   // Only the answer to a message that is sent after the request proves anything.
   if (barriers_.empty() || barriers_.back().round <= round_) barriers_.push_back({round_ + 1});
@@ -63,16 +67,20 @@ void Outbox::cut() {
 
 void Outbox::send_now() {
   if (gathered_since_) cut();
+  end_sparing();
   transmit();
 }
 
 Round Outbox::ping() {
   cut();
+  end_sparing();
   transmit();
   return round_;
 }
 
 void Outbox::remind(Instant now) {
+  // A spare may have become the quicker one.
+  end_sparing();
   if (!barriers_.empty() && !gathered_since_) gathered_since_ = now;
 }
 
@@ -99,7 +107,7 @@ void Outbox::transmit() {
     if (!peer.status) continue;
     // A member whose messages have been dropped below notices the gap, and fetches the changes.
     peer.sent = std::max(peer.sent, first - 1);
-    while (peer.sent < round_ && peer.bytes_in_flight < limits_.window_bytes) {
+    while (!peer.is_spare && peer.sent < round_ && peer.bytes_in_flight < limits_.window_bytes) {
       const Burst& burst = bursts_[static_cast<std::size_t>(++peer.sent - first)];
       peers_.sends.push_back({member, burst.message});
       peer.in_flight.push_back(burst.facts);
@@ -131,8 +139,70 @@ void Outbox::step(const Clock& clock, Instant now) {
   // Writes gather while a message is under way, so a batch grows with the load, and a single write
   // leaves at once.
   if (gathered_since_ && (is_answered() || now - *gathered_since_ >= kGatherChanges)) cut();
+  serve_spares(now);
   transmit();
   pass_barriers(clock);
+}
+
+// ---- spares ----------------------------------------------------------------------------------
+
+void Outbox::choose_spares(Duration commit_took) {
+  // Slower writes form large batches by themselves, and gain from whichever member is quickest.
+  if (group_.sync_disks == 0 || group_.voters.empty() || commit_took >= kGatherForSpare / 2) return;
+  if (sparing_ || !barriers_.empty()) return;
+
+  for (auto& [member, peer] : peers_.all) {
+    peer.is_spare = peer.status && peer.synced < committed_ && peer.sent == round_;
+    if (peer.is_spare) sparing_ = Sparing{std::max(kLeastPatience, kPatienceFactor * commit_took)};
+  }
+}
+
+void Outbox::serve_spares(Instant now) {
+  if (!sparing_) return;
+  const bool is_slow = !unsynced_.empty() && now - unsynced_.front().at >= sparing_->patience;
+  // Large writes gain nothing from a batch.
+  if (is_slow || burst_bytes_ >= limits_.page_bytes) return end_sparing();
+
+  std::optional<Instant>& held_since = sparing_->held_since;
+  if (!held_since && !bursts_.empty()) held_since = now;
+  if (!held_since || now - *held_since < kGatherForSpare) return;
+  held_since.reset();
+  for (auto& [member, peer] : peers_.all)
+    if (peer.is_spare) send_batch(member, peer);
+}
+
+std::optional<Instant> Outbox::next_for_spares() const {
+  if (!sparing_ || !sparing_->held_since) return std::nullopt;
+  const Instant batch = *sparing_->held_since + kGatherForSpare;
+  return unsynced_.empty() ? batch : std::min(batch, unsynced_.front().at + sparing_->patience);
+}
+
+// One message stands for all that the peer lacks, since an answer confirms the earlier rounds too.
+void Outbox::send_batch(const Member& member, Peer& peer) {
+  const Round first = round_ + 1 - std::ssize(bursts_);
+  if (peer.sent < first - 1 || peer.bytes_in_flight >= limits_.window_bytes) {
+    peer.is_spare = false;
+    return;
+  }
+  if (peer.sent == round_) return;
+
+  Changes batch{writer_, round_, false, {}};
+  Peer::InFlight facts{round_, 0, 0};
+  while (peer.sent < round_) {
+    const Burst& burst = bursts_[static_cast<std::size_t>(++peer.sent - first)];
+    const auto& changes = std::get<Changes>(*burst.message).changes;
+    batch.changes.insert(batch.changes.end(), changes.begin(), changes.end());
+    facts = {round_, burst.facts.last, facts.bytes + burst.facts.bytes};
+  }
+  peers_.send(member, std::move(batch));
+  peer.in_flight.push_back(facts);
+  peer.bytes_in_flight += facts.bytes;
+  peer.told = std::max(peer.told, facts.last);
+}
+
+void Outbox::end_sparing() {
+  if (!std::exchange(sparing_, std::nullopt)) return;
+  for (auto& [member, peer] : peers_.all) peer.is_spare = false;
 }
 
 // ---- committing ------------------------------------------------------------------------------
@@ -179,6 +249,7 @@ void Outbox::commit(Instant now) {
     with_all = std::min(with_all, peer ? peer->clock.of(writer_) : 0);
   }
   const Sequence synced = on_disks();
+  const std::optional<Instant> oldest = unsynced_since();
   while (!unconfirmed_.empty() && unconfirmed_.front().last <= with_all) unconfirmed_.pop_front();
   while (!unsynced_.empty() && unsynced_.front().last <= synced) unsynced_.pop_front();
   while (!needing_sync_.empty() && needing_sync_.front() <= synced) needing_sync_.pop_front();
@@ -199,7 +270,9 @@ void Outbox::commit(Instant now) {
   }
   // Unwritten changes stay in memory, so the callers are slowed to the pace of the disk.
   if (disk_.is_behind_by(limits_.backlog_of_changes)) safe = std::min(safe, own);
-  committed_ = std::max(committed_, safe);
+  if (safe <= committed_) return;
+  committed_ = safe;
+  if (oldest) choose_spares(now - *oldest);
 }
 
 // It also waits for the writes that a member has only announced. Its successor as a key's holder
@@ -207,12 +280,20 @@ void Outbox::commit(Instant now) {
 void Outbox::pass_barriers(const Clock& clock) {
   if (barriers_.empty()) return;
   const Round answered = of_majorities(round_, [](const Peer& peer) { return peer.confirmed; });
+  bool lacks_writes = false;
   for (Barrier& barrier : barriers_) {
     if (barrier.needs || barrier.round > answered) continue;
     barrier.needs.emplace();
     for (const Member& member : group_.others)
       if (const Peer* const peer = peers_.heard(member)) barrier.needs->raise(peer->ahead);
+    lacks_writes = lacks_writes || !clock.covers(*barrier.needs);
   }
+  // This member may be a spare. Only a message without changes has their writer send them now.
+  if (lacks_writes && group_.sync_disks > 0) {
+    send_now();
+    ping();
+  }
+
   for (; !barriers_.empty(); barriers_.pop_front()) {
     const Barrier& first = barriers_.front();
     if (!first.needs || !clock.covers(*first.needs)) break;
@@ -234,7 +315,10 @@ std::vector<Member> Outbox::awaited() const {
 }
 
 std::optional<Instant> Outbox::next_timeout() const {
-  if (gathered_since_) return *gathered_since_ + kGatherChanges;
+  const std::optional<Instant> for_spares = next_for_spares();
+  if (gathered_since_)
+    return std::min(*gathered_since_ + kGatherChanges, for_spares.value_or(Instant::max()));
+  if (for_spares) return for_spares;
   if (majority_suffices() || group_.voters.empty() || unconfirmed_.empty()) return std::nullopt;
   return unconfirmed_.front().at + kLagTime;
 }

@@ -7,6 +7,10 @@
 //      and has said so in this member's view.
 // Writes commit in their order.
 //
+// With `sync`, the members that a quick commit has not needed become spares. They get the writes in
+// batches, which saves messages and syncs. That ends when a write is slow, when any member has a
+// barrier, and at each tick.
+//
 // A member may therefore lack a committed write. A barrier passes when a majority has answered a
 // later message and all that it had is here, as with Raft's ReadIndex.
 #pragma once
@@ -43,6 +47,8 @@ class Outbox {
   void send_now();
   // The same, even if nothing has. Returns the message's round.
   Round ping();
+  // The next step sends what has been held back, and the spares get each write at once again.
+  void end_sparing();
   // Asks again for answers that may have been lost.
   void remind(Instant now);
   void step(const Clock&, Instant now);
@@ -70,11 +76,20 @@ class Outbox {
     std::optional<Clock> needs;
   };
 
+  struct Sparing {
+    Duration patience;                       // with a write that too few disks have
+    std::optional<Instant> held_since = {};  // of the writes that the spares lack
+  };
+
   void cut();
   bool majority_suffices() const;
   bool is_answered() const;
   void transmit();
+  void choose_spares(Duration commit_took);
+  void serve_spares(Instant now);
+  void send_batch(const Member&, Peer&);
   void commit(Instant now);
+  std::optional<Instant> next_for_spares() const;
   void pass_barriers(const Clock&);
   template <class Progress>
   std::int64_t of_majorities(std::int64_t own, Progress) const;
@@ -98,6 +113,7 @@ class Outbox {
   std::deque<Sequence> needing_sync_;
   std::deque<Barrier> barriers_;
   bool lags_ = false;
+  std::optional<Sparing> sparing_;  // It is set while some peer is a spare.
 };
 
 }  // namespace supervisorring::store

@@ -54,6 +54,7 @@ struct Peer {
   Round sent = 0, confirmed = 0;
   std::deque<InFlight> in_flight;
   std::size_t bytes_in_flight = 0;
+  bool is_spare = false;
   Sequence told = 0;    // it has heard of own changes up to this one
   Sequence synced = 0;  // and has these on its disk
 

@@ -237,6 +237,8 @@ void Replica::handle(const Member& member, Peer& peer, Status& status, Instant n
 void Replica::handle(const Member&, Peer& peer, Changes& message, Instant now) {
   if (message.writer != peer.writer()) return;
   peer.received = message.round;
+  // The sender has a barrier, which may wait for what is held back.
+  if (message.changes.empty()) outbox_.end_sparing();
   is_hurried_ = is_hurried_ || message.hurries;
   // The writer waits for the sync, so one acknowledgement after it replaces two.
   if (message.hurries && !message.changes.empty() && !peer.ack_by && disk_writes_.is_quick())

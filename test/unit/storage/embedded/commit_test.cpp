@@ -64,6 +64,45 @@ TEST_F(Commits, WithSyncDoNotWaitForAFarMemberWhoseBarrierStillSeesThem) {
   EXPECT_EQ(get("c", "k"), "20");
 }
 
+// The third member has the slowest disk, so no commit needs it.
+struct CommitsBesideASpare : ThreeReplicas {
+  CommitsBesideASpare() {
+    sync_disks = 2;
+    nodes["c"].disk.takes = milliseconds(20);
+    form({"a", "b", "c"});
+    for (const char* const value : {"first", "held"})
+      EXPECT_TRUE(commits("a", put("a", "k", value), 5 * kTurn));
+    advance(kTurn);
+    EXPECT_EQ(get("c", "k"), "first");
+  }
+};
+
+TEST_F(CommitsBesideASpare, ReachItInABatch) {
+  EXPECT_TRUE(commits("a", put("a", "j", "also held"), 5 * kTurn));
+  advance(kGatherForSpare);
+  EXPECT_EQ(get("c", "k"), "held");
+  EXPECT_EQ(get("c", "j"), "also held");
+}
+
+TEST_F(CommitsBesideASpare, AreSentForItsBarrier) {
+  const Round barrier = at("c").barrier(now);
+  ASSERT_TRUE(run_until([&] { return at("c").outbox().passed() >= barrier; }, 5 * kTurn));
+  EXPECT_EQ(get("c", "k"), "held");
+}
+
+TEST_F(CommitsBesideASpare, AreSentForABarrierThatTravelsWithAWrite) {
+  put("c", "j", "claim");
+  const Round barrier = at("c").barrier(now);
+  ASSERT_TRUE(run_until([&] { return at("c").outbox().passed() >= barrier; }, 8 * kTurn));
+  EXPECT_EQ(get("c", "k"), "held");
+}
+
+TEST_F(CommitsBesideASpare, TurnToItWhenTheOtherMemberHangs) {
+  nodes["b"].hangs = true;
+  nodes["c"].disk.takes = {};
+  EXPECT_TRUE(commits("a", put("a", "k", "urgent"), milliseconds(35)));
+}
+
 TEST_F(Commits, WithoutSyncWaitForAFarMember) {
   set_round_trip("c", milliseconds(80));
   const Sequence write = put("a", "k", "1");

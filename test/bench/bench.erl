@@ -5,7 +5,7 @@
 -module(bench).
 
 -export([main/0, init/1, start_echo/0]).
--export([await/1, await/3, median/1, each/2, program/4, kill/1]).
+-export([await/1, await/3, median/1, scaled/1, each/2, program/4, kill/1]).
 -export([handle_call/3, handle_cast/2, throughput/3]).
 
 -define(RUNS, 5).
@@ -145,6 +145,9 @@ await_until(Fun, Pause, Deadline) ->
             timer:sleep(Pause),
             await_until(Fun, Pause, Deadline)
     end.
+
+%% BENCH_SCALE divides sizes and durations, for a quick run.
+scaled(Count) -> max(1, Count div list_to_integer(os:getenv("BENCH_SCALE", "1"))).
 
 median(List) -> lists:nth((length(List) + 1) div 2, lists:sort(List)).
 

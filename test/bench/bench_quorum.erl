@@ -200,7 +200,9 @@ fill(Dir, Release, [First | _] = Members) ->
 %% Measuring
 
 %% Prints a column for each contender, and in brackets the first one's figure divided by its own.
--spec compare(iodata(), [iodata()], [{string(), Each}], fun((Each) -> [number()])) -> [ok].
+%% Figures are rounded to integers, unless their label asks for tenths.
+-spec compare(iodata(), [iodata() | {tenths, iodata()}], [{string(), Each}],
+              fun((Each) -> [number()])) -> [ok].
 compare(Title, Labels, Contenders, Measure) ->
     report(Title, Labels, Contenders,
            [[Measure(Each) || {_, Each} <- Contenders] || _ <- lists:seq(1, rounds())]).
@@ -212,11 +214,18 @@ report(Title, Labels, Contenders, Rounds) ->
     Medians = [lists:map(fun bench:median/1, transpose(Own)) || Own <- transpose(Rounds)],
     io:format("~s; medians of ~b~n", [Title, length(Rounds)]),
     print("", [Name || {Name, _} <- Contenders]),
-    [print(Label, [integer_to_list(round(First)) | [cell(First, Other) || Other <- Others]])
-     || {Label, [First | Others]} <- lists:zip(Labels, transpose(Medians))].
+    lists:zipwith(fun print_figures/2, Labels, transpose(Medians)).
 
-cell(_First, Own) when Own == 0 -> "0";
-cell(First, Own) -> io_lib:format("~b (~.2f)", [round(Own), First / Own]).
+print_figures({tenths, Label}, Figures) ->
+    print(Label, cells([round(10 * Figure) / 10 || Figure <- Figures],
+                       fun(Figure) -> io_lib:format("~.1f", [Figure]) end));
+print_figures(Label, Figures) ->
+    print(Label, cells(Figures, fun(Figure) -> integer_to_list(round(Figure)) end)).
+
+cells([First | Others], Format) -> [Format(First) | [cell(First, Own, Format) || Own <- Others]].
+
+cell(_First, Own, Format) when Own == 0 -> Format(Own);
+cell(First, Own, Format) -> io_lib:format("~s (~.2f)", [Format(Own), First / Own]).
 
 print(Label, Cells) -> io:format("    ~-40s~s~n", [Label, bench:each("~16s", Cells)]).
 
@@ -266,12 +275,14 @@ ring(Dir, Release, Settings, Size) ->
     Members.
 
 %% This node is hidden from it, so that the nodes of different contenders do not connect.
--spec beam(#{ebin := string(), atom() => string() | [string()]}) -> member().
+-spec beam(#{ebin := string(), flags => [string()], env => [{string(), string()}], _ => _}) ->
+          member().
 beam(#{ebin := Ebin} = Release) ->
     Args = ["-setcookie", atom_to_list(erlang:get_cookie()), "-kernel", "logger_level", "none",
             "-pa", Ebin, "-pz", os:getenv("BENCH_EBIN") | maps:get(flags, Release, [])],
     {ok, Peer, Node} = peer:start(#{name => peer:random_name("quorum"), host => "127.0.0.1",
-                                    longnames => true, connection => standard_io, args => Args}),
+                                    longnames => true, connection => standard_io, args => Args,
+                                    env => maps:get(env, Release, [])}),
     true = net_kernel:hidden_connect_node(Node),
     {Peer, Node}.
 

@@ -4,8 +4,8 @@
 
 -export([start/2, owners/0, owned_by/2, active/0, passivate/0, each/2, backup_entry/1]).
 -export([start_load/2, start_load/3, stop_load/1, prepare_rewrites/1, transfers/2]).
--export([start_client/2, start_supervisors/1, start_waiting/2]).
--export([os_pids/0, reset_peak/0, peak/0, times_us/2, stream/3]).
+-export([start_application/2, start_client/2, start_supervisors/1, start_waiting/2]).
+-export([os_pids/0, reset_peak/0, peak/0, stream/3]).
 -export([init/1, handle_call/3, handle_cast/2]).
 
 -type id() :: {Number :: pos_integer(), StateBytes :: pos_integer()}.
@@ -37,6 +37,7 @@ start_supervisors(Count) ->
 start_waiting(Ids, Each) ->
     [spawn(fun() -> call(Id, wait) end) || _ <- lists:seq(1, Each), Id <- Ids].
 
+-spec start_application(AppFile :: string(), [{atom(), term()}]) -> ok.
 start_application(AppFile, Settings) ->
     {ok, [Application]} = file:consult(AppFile),
     ok = application:load(Application),
@@ -88,12 +89,6 @@ transfers(Ids, Count) ->
     maps:foreach(fun(Id, Sum) -> bench:await(fun() -> Updates(Id) =:= Sum end, 5, ?TIMEOUT_MS) end,
                  Expected),
     1.0e6 * Count / (now_us() - Began).
-
-%% Makes the requests one after the other, and returns the time of each.
--spec times_us(id(), [request() | cast]) -> [non_neg_integer()].
-times_us(Id, Requests) ->
-    Make = fun(cast) -> supervisorring:cast(?SUP, Id, credit); (Request) -> call(Id, Request) end,
-    [element(1, timer:tc(Make, [Request])) || Request <- Requests].
 
 %% Returns when the target has saved so many messages of the sender.
 -spec stream(Sender :: id(), Target :: id(), Count :: pos_integer()) -> ok.

@@ -7,7 +7,7 @@
 -behaviour(gen_server).
 
 -export([rows/0, supervise/0, start_server/3, load/3, prepare_mnesia/1, prepare_ra/1, peak/0]).
--export([start_postgres/1, members/4, rivals/4, ring/3, rate/2]).
+-export([start_postgres/1, members/4, rivals/4, ring/3, rate/2, ra_paths/0]).
 -export([start_link/2, init/1, handle_call/3, handle_cast/2]).
 -export([apply/3]).  % With init/1, this is a state machine of ra.
 

@@ -6,6 +6,7 @@
 # The rows: native, and those of $beam_rows.
 # BENCH_UPDATES: the updates of `growth`, a million unless it is given.
 # bench_quorum.erl lists the options of its rows, such as EARLIER and BENCH_ROUNDS.
+# bench_distance.erl lists the parts of `distance`, from which BENCH_PARTS selects.
 set -eu
 [ -z "${EARLIER:-}" ] || EARLIER=$(cd "$EARLIER" && pwd)
 # test/releases/build.sh optimises little, which would flatter this release.
@@ -39,8 +40,12 @@ epmd_pid=$!
 umask 077
 head -c 24 /dev/urandom | od -An -tx1 | tr -d ' \n' >"$dir/cookie"
 mkdir "$dir/ebin"
-erlc -W0 -o "$dir/ebin" bench*.erl ../../erl/*/*.erl
+erlc -W0 -o "$dir/ebin" bench*.erl ../ct/support/slow_wire.erl ../../erl/*/*.erl
 
+! wanted distance ||
+  "${CXX:-g++}" -std=c++20 -Wall -Wextra -fPIC -shared slow_sync.cpp -o "$dir/slow_sync.so"
+
+export BENCH_SLOW_SYNC="$dir/slow_sync.so"
 export BENCH_DIR="$dir" BENCH_EBIN="$dir/ebin"
 export BENCH_RINGNODE="$build/cnode/program/cli/ringnode" BENCH_WORKERS="$build/cnode/examples/libcounter.so"
 export BENCH_ACTORS="$build/test/bench/bench_actors"

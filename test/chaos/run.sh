@@ -39,13 +39,13 @@ compile_legacy() {
   echo "$out/legacy/lib/legacy/ebin"
 }
 
-# Prints the path of the shared library of $1.cpp, whose sources have the digest $2. Further
-# arguments go to the compiler.
-compile_library() {
-  source=$here/$1.cpp target=$out/$1-$2.so
+# Prints the path of what it compiles from $1.cpp, whose name ends in $2. Further arguments go to
+# the compiler.
+compile() {
+  source=$here/$1.cpp target=$out/$1-$2
   shift 2
   if [ ! -f "$target" ]; then
-    "${CXX:-g++}" -std=c++20 -Wall -Wextra -fPIC -shared "$@" "$source" -o "$target.$$" || exit
+    "${CXX:-g++}" -std=c++20 -Wall -Wextra "$@" "$source" -o "$target.$$" || exit
     mv "$target.$$" "$target"
   fi
   echo "$target"
@@ -58,13 +58,13 @@ compile_workers() {
     exit 2
   fi
   sources=$(digest "$here/$2.cpp" "$here"/*.h "$1"/cnode/include/supervisorring/*.h)
-  compile_library "$2" "$sources" -I"$1/cnode/include"
+  compile "$2" "$sources.so" -fPIC -shared -I"$1/cnode/include"
 }
 
 # Runs a command of Chaos.CLI.
 cli() {
   ebin=$(compile_modules)
-  CHAOS_PRELOAD=$(compile_library machine "$(digest "$here/machine.cpp")")
+  CHAOS_PRELOAD=$(compile machine "$(digest "$here/machine.cpp").so" -fPIC -shared)
   export CHAOS_PRELOAD
   elixir -pz "$ebin" -e 'Chaos.CLI.main(System.argv())' -- "$@"
 }
@@ -84,6 +84,14 @@ require_store() {
     [ -n "${SKIP_REPORT:-}" ] && [ -z "${REQUIRE_TEST_TOOLS:-}" ]
     exit
   fi
+}
+
+# A far member needs a TUN device, which some containers lack. All members are near there.
+require_tun() {
+  [ "${FAR:-}" != 0 ] && [ ! -w /dev/net/tun ] || return 0
+  printf 'chaos with far members\t/dev/net/tun is not writable.\n' >>"${SKIP_REPORT:-/dev/stderr}"
+  [ -z "${REQUIRE_TEST_TOOLS:-}" ]
+  export FAR=0
 }
 
 # Some systems let only root create namespaces. CTest reports the status 77 as a skipped test.
@@ -110,6 +118,9 @@ case ${1:-} in
       echo "The class lasting needs a C++ client: run 'make chaos-client'." >&2
       exit 2
     fi
+    require_tun
+    CHAOS_DELAY_LINE=$(compile delay_line "$(digest "$here/delay_line.cpp")")
+    export CHAOS_DELAY_LINE
     workers=$(compile_workers "$built" ledger)
     cli chaos "$built" "$workers"
     ;;

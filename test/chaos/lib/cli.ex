@@ -8,7 +8,8 @@ defmodule Chaos.CLI do
   def main(["chaos", checkout, workers]) do
     build = %{checkout: checkout, workers: workers}
     choices = choices()
-    plans = Enum.map(seeds(), &plan(&1, choices))
+    far? = option("FAR") && hd(choose("FAR", [0, 1])) == 1
+    plans = for seed <- seeds(), do: seed |> plan(choices) |> Chaos.Distance.add(far?)
     results = run_all(plans, build, build)
     coverage = results |> Enum.map(& &1.coverage) |> Enum.reduce(&Coverage.merge/2)
     path = Path.join(option("CHAOS_OUT"), "combinations.tsv")

@@ -11,7 +11,8 @@ defmodule Chaos.Report do
     states = if plan.states > 0, do: ", #{plan.states} states"
     join = if plan.connected, do: ", connected", else: ""
     setup = "#{plan.policy}#{join}, sync #{plan.sync}, members #{Enum.join(plan.members)}#{states}"
-    "#{plan[:class] || plan.test} seed #{plan.seed} (#{setup}): #{rounds}"
+    far = for {member, ms} <- Map.get(plan, :far, []), do: ", #{member} #{ms} ms away"
+    "#{plan[:class] || plan.test} seed #{plan.seed} (#{setup}#{far}): #{rounds}"
   end
 
   def heading(%{rule: rule, text: text}) when is_integer(rule), do: "rule #{rule}: #{text}"

@@ -1,7 +1,7 @@
 defmodule Chaos.Checker do
   @moduledoc "Judges a history by the rules in README.md. It is a pure function of the records."
   alias Chaos.Check.{Epochs, Holder, Loss, Members, Once, Progress, Stored, Transfers, Writes}
-  alias Chaos.Check.Health
+  alias Chaos.Check.{Far, Health}
   alias Chaos.{History, Round}
 
   @doc "Returns the violations, oldest first."
@@ -12,7 +12,8 @@ defmodule Chaos.Checker do
           violation <- check.check(own),
           do: violation
 
-    per_run = Enum.flat_map([Members, Progress, Stored, Transfers, Health], & &1.check(history))
+    run_checks = [Members, Progress, Stored, Transfers, Health, Far]
+    per_run = Enum.flat_map(run_checks, & &1.check(history))
     Enum.sort_by(per_child ++ per_run ++ idle_children_spared(history), & &1.at)
   end
 

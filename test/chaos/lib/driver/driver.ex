@@ -14,6 +14,7 @@ defmodule Chaos.Driver do
     everyone = plan.members ++ Enum.flat_map(plan.rounds, &Round.newcomers/1)
     hung = Enum.flat_map(plan.rounds, &Round.targets(&1, [:hang_client]))
     Network.create(everyone ++ hung ++ Chaos.Clients.nodes(plan))
+    Chaos.Distance.start(plan, Enum.uniq(everyone))
     Chaos.HealthSamples.start(everyone)
     File.mkdir!("machines")
     {_, 0} = System.cmd("mount", ~w(-t tmpfs none machines))
@@ -24,7 +25,9 @@ defmodule Chaos.Driver do
 
     try do
       if plan.store == :postgres, do: Database.start_all(plan)
-      Enum.reduce(plan.rounds, boot(plan), &play(plan, %{&1 | holders: &2}))
+      holders = boot(plan)
+      Chaos.Distance.watch(plan)
+      Enum.reduce(plan.rounds, holders, &play(plan, %{&1 | holders: &2}))
       [first | _] = members = Round.members_after(List.last(plan.rounds))
       load(members, false)
       if plan[:scenarios], do: Pulses.expect_beats(plan.members, 30_000)

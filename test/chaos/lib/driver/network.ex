@@ -9,6 +9,10 @@ defmodule Chaos.Network do
   @narrow 100
   @narrow_mtu 68
   @cut_priority 100
+  # A cut comes first, and so also drops the packets that return from a delay.
+  @delay_priority 200
+  # The device must hold a whole TCP window while its program waits for a CPU.
+  @delay_queue_packets 20_000
 
   def create(members) do
     shell("mount -t tmpfs none /run; echo 1 >/proc/sys/net/ipv4/ip_forward")
@@ -27,6 +31,30 @@ defmodule Chaos.Network do
       ip -n #{member} route add default via #{gateway(member)}
       ip netns exec #{member} epmd -daemon
       """)
+    end
+  end
+
+  @doc """
+  Delays all packets between the member and the others for the rest of the run. If a link has two
+  delays, the first holds.
+  """
+  def delay(member, others, one_way_ms) do
+    device = "far_#{member}"
+    # Each device has a routing table of its own, whose number is the code of the member's letter.
+    table = @delay_priority + :binary.first("#{member}")
+    start_delay_line(device, one_way_ms)
+
+    # The packets return from another device than their sender's, which a strict filter refuses.
+    shell("""
+    for name in all #{device}; do echo 0 >/proc/sys/net/ipv4/conf/$name/rp_filter; done
+    ip link set #{device} up txqueuelen #{@delay_queue_packets}
+    ip route add default dev #{device} table #{table}
+    """)
+
+    for {from, to} <- pairs([member], others) ++ pairs(others, [member]) do
+      shell(
+        "ip rule add priority #{@delay_priority} iif to_#{from} to #{address(to)} table #{table}"
+      )
     end
   end
 
@@ -89,6 +117,17 @@ defmodule Chaos.Network do
   def terminate(members) do
     for {beam?, alike} <- Enum.group_by(members, &Chaos.Member.beam?/1),
         do: signal(alike, "TERM", [if(beam?, do: "beam.smp", else: "ringnode")])
+  end
+
+  defp start_delay_line(device, one_way_ms) do
+    program = System.fetch_env!("CHAOS_DELAY_LINE")
+    options = [:exit_status, line: 80, args: [device, "#{one_way_ms}"]]
+    port = Port.open({:spawn_executable, program}, options)
+
+    receive do
+      {^port, {:data, {:eol, ~c"ready"}}} -> :ok
+      {^port, {:exit_status, status}} -> raise "#{program} exited with #{status}"
+    end
   end
 
   defp pairs(senders, receivers), do: for(from <- senders, to <- receivers, do: {from, to})

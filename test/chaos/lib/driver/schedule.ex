@@ -20,6 +20,8 @@ defmodule Chaos.Schedule do
   @pinned_seeds @basic_seeds ++ [83, 2964, 2965, 5_100_012]
   @not_in_basic [:cut_from, :cut_to, :lose_disk, :slow_disk, :replace]
 
+  def pinned_seeds, do: @pinned_seeds
+
   def events(:postgres),
     do: (events(:embedded) -- [:slow_disk, :damage]) ++ [:cut_database | @outages]
 

@@ -45,16 +45,16 @@ owned_by(Kind, Node, Ids) -> [Id || Id <- Ids, find(Kind, Id) =:= Node].
 
 find(Kind, Id) -> supervisorring:find(supervisor(Kind), Id).
 
-%% Gives each child a state that differs from its initial one.
+%% Gives each child a state that differs from its initial one. Two calls by id leave its location in
+%% this node's cache, as a move finds it in a ring that is in use.
 -spec create(kind(), [id()]) -> term().
 create(migrating, Ids) ->
     each(Ids, fun(Id) ->
-        Pid = request({migrating, Id}, start_child),
-        gen_server:cast(Pid, marked),
-        marked = gen_server:call(Pid, get)
+        gen_server:cast(request({migrating, Id}, start_child), marked),
+        [call(migrating, Id, get) || _ <- [1, 2]]
     end);
 create(Kind, Ids) ->
-    each(Ids, fun(Id) -> request({Kind, Id}, save) end).
+    each(Ids, fun(Id) -> [request({Kind, Id}, Request) || Request <- [save, read]] end).
 
 %% Counts the children that no longer have the state of create/2.
 -spec count_lost(kind(), [id()]) -> non_neg_integer().

@@ -13,8 +13,8 @@
 %%
 %% R is a round trip between nodes, D one to PostgreSQL, and S a sync. To count one of them, it
 %% alone is lengthened by BENCH_DELAY_MS (80). The count is the time that this adds, divided by that
-%% delay. Where work overlaps the waiting, that count is too low, so stops and joins also have one
-%% of their whole time. A longer delay brings the two together.
+%% delay. Where work overlaps the waiting, that count is too low, so some counts are of the whole
+%% time, with that of the CPU. Those are too high, by less with a longer delay.
 -module(bench_distance).
 
 -export([rows/0]).
@@ -113,19 +113,13 @@ stops(Dir) ->
     Count = scaled(780),
     Kinds = [{idle, "idle servers"}, {listening, "servers with handle_info"},
              {migrating, "children with migrate"}],
-    Labels = lists:append([[[Name, ", R"], "    with its CPU time, R", "    states lost"]
-                           || {_, Name} <- Kinds]),
-    compare(io_lib:format("a graceful stop that moves ~b", [Count]), Labels, releases(Dir),
-            fun(Contender) ->
-                lists:append([count_stop(Contender, Kind, Count) || {Kind, _} <- Kinds])
-            end).
+    Labels = lists:append([[[Name, ", R"], "    states lost"] || {_, Name} <- Kinds]),
+    Title = io_lib:format("a graceful stop that moves ~b, CPU time included", [Count]),
+    compare(Title, Labels, releases(Dir), fun(Contender) ->
+        lists:append([count_stop(Contender, Kind, Count) || {Kind, _} <- Kinds])
+    end).
 
 count_stop(Contender, Kind, Count) ->
-    {Near, LostNear} = time_stop(Contender, Kind, Count, nothing),
-    {Far, LostFar} = time_stop(Contender, Kind, Count, network),
-    [count(Near, Far), count(0, Far), LostNear + LostFar].
-
-time_stop(Contender, Kind, Count, Slow) ->
     #cluster{owner = {_, Node} = Leaver, second = Caller} = Cluster =
         cluster(Contender, Kind, [], 4),
     Ids = owned(Cluster, Leaver, Count),
@@ -133,7 +127,7 @@ time_stop(Contender, Kind, Count, Slow) ->
     Monitors = monitor_instances(Cluster, [Leaver]),
     Count = length(Monitors),
 
-    slow_down(Slow, Cluster),
+    slow_down(network, Cluster),
     Leave = erpc:send_request(Node, supervisorring, leave, []),
     Ms = ms(fun() -> [receive {'DOWN', Monitor, _, _, _} -> ok end || Monitor <- Monitors] end),
 
@@ -141,7 +135,7 @@ time_stop(Contender, Kind, Count, Slow) ->
     ok = erpc:receive_response(Leave),
     Lost = on(Caller, count_lost, [Kind, Ids]),
     stop(everyone(Cluster)),
-    {Ms, Lost}.
+    [count(0, Ms), Lost].
 
 join(Dir) ->
     Labels = ["until the first move, R", "    with its CPU time, R", "until the first move, S"],
@@ -171,14 +165,12 @@ time_first_move(Contender, Slow) ->
 copy(Dir) ->
     Ids = ids(scaled(200), 100000),
     Labels = ["until it is ready, R", "    with its CPU time, R",
-              "the copy alone, R", "    with its CPU time, R"],
+              "the copy alone, with its CPU time, R"],
     compare(io_lib:format("a join that copies ~.1f MB", [length(Ids) / 10]), Labels,
             releases(Dir) ++ ra(Dir), fun(Contender) ->
-                [EmptyNear, EmptyFar, Near, Far] =
-                    [time_copy(Contender, Stored, Slow)
-                     || Stored <- [[], Ids], Slow <- [nothing, network]],
-                [count(Near, Far), count(0, Far),
-                 count(Near, Far) - count(EmptyNear, EmptyFar), count(EmptyFar, Far)]
+                Empty = time_copy(Contender, [], network),
+                [Near, Far] = [time_copy(Contender, Ids, Slow) || Slow <- [nothing, network]],
+                [count(Near, Far), count(0, Far), count(Empty, Far)]
             end).
 
 time_copy(Contender, Ids, Slow) ->

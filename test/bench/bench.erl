@@ -5,10 +5,8 @@
 -module(bench).
 
 -export([main/0, init/1, start_echo/0]).
--export([await/1, await/3, median/1, scaled/1, each/2, program/4, kill/1]).
+-export([await/1, await/3, median/1, scaled/1, scaled/2, each/2, program/4, kill/1]).
 -export([handle_call/3, handle_cast/2, throughput/3]).
-
--define(RUNS, 5).
 
 %% ---- the supervisor that the C nodes read from this node; the echo server of the BEAM side
 %% -------------------------
@@ -37,7 +35,8 @@ handle_cast(_, Count) ->
 
 main() ->
     Dir = os:getenv("BENCH_DIR"),
-    {ok, _} = net_kernel:start('bench@127.0.0.1', #{name_domain => longnames}),
+    Self = list_to_atom("bench" ++ os:getpid() ++ "@127.0.0.1"),
+    {ok, _} = net_kernel:start(Self, #{name_domain => longnames}),
     {ok, Cookie} = file:read_file(filename:join(Dir, "cookie")),
     erlang:set_cookie(binary_to_atom(Cookie)),
     Rows = [{"calls", fun calls/1}]
@@ -100,8 +99,9 @@ beam(Name, Flags) ->
     {Peer, Node}.
 
 compare_calls(What, Callers, Throughput, C, B) ->
-    Pairs = [{Throughput(C, Callers, 1000), Throughput(B, Callers, 1000)}
-             || _ <- lists:seq(1, ?RUNS)],
+    Ms = scaled(1000, 100),
+    Pairs = [{Throughput(C, Callers, Ms), Throughput(B, Callers, Ms)}
+             || _ <- lists:seq(1, bench_quorum:rounds())],
     {Ours, Theirs} = lists:unzip(Pairs),
     Ratio = median([X / Y || {X, Y} <- Pairs]),
     io:format("~s, ~3b callers      BEAM -> C node ~8b /s   BEAM -> BEAM ~8b /s   ratio ~.2f~s~n",
@@ -147,7 +147,9 @@ await_until(Fun, Pause, Deadline) ->
     end.
 
 %% BENCH_SCALE divides sizes and durations, for a quick run.
-scaled(Count) -> max(1, Count div list_to_integer(os:getenv("BENCH_SCALE", "1"))).
+scaled(Count) -> scaled(Count, 1).
+
+scaled(Count, Least) -> max(Least, Count div list_to_integer(os:getenv("BENCH_SCALE", "1"))).
 
 median(List) -> lists:nth((length(List) + 1) div 2, lists:sort(List)).
 

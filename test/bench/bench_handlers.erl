@@ -8,13 +8,13 @@
 -export([init/1, handle_call/3]).
 
 -define(SUP, 'Elixir.BenchHandlers').
--define(KEYS, 100000).
--define(LOAD_MS, 5000).
+-define(KEYS, bench:scaled(100000)).
+-define(LOAD_MS, bench:scaled(5000, 300)).
 
 rows() -> [{"handlers", fun handlers/1}].
 
 handlers(Dir) ->
-    Rounds = lists:append([measure(Dir) || _ <- lists:seq(1, 5)]),
+    Rounds = lists:append([measure(Dir) || _ <- lists:seq(1, bench_quorum:rounds())]),
     Print = fun(Function, Format) ->
         Combine = case Function of crashes -> fun lists:sum/1; _ -> fun bench:median/1 end,
         Columns = bench_quorum:transpose(proplists:get_all_values(Function, Rounds)),
@@ -47,7 +47,7 @@ supervise() ->
 slow() ->
     {ok, Plain} = gen_server:start(?MODULE, plain, []),
     ok = call(slow, 0, 5000),
-    [Own, Theirs] = [successes([begin_call(Call) || _ <- lists:seq(1, 120)])
+    [Own, Theirs] = [successes([begin_call(Call) || _ <- lists:seq(1, bench:scaled(120))])
                      || Call <- [fun() -> call(slow, 50, 5000) end,
                                  fun() -> gen_server:call(Plain, 50, 5000) end]],
     exit(Plain, kill),
@@ -58,7 +58,7 @@ keys() ->
     Keyed = fun(Key) -> ok = call(Used, 0, [{idempotency_key, Key}, {timeout, 60000}]) end,
     Fill = fun(First) -> lists:foreach(Keyed, lists:seq(First, ?KEYS, 100)) end,
     100 = successes([begin_call(fun() -> Fill(First) end) || First <- lists:seq(1, 100)]),
-    Times = [{Id, time_us(Id, 0)} || _ <- lists:seq(1, 2001), Id <- [Used, Fresh]],
+    Times = [{Id, time_us(Id, 0)} || _ <- lists:seq(1, bench:scaled(2001)), Id <- [Used, Fresh]],
     [Many, None] = [round(bench:median(proplists:get_all_values(Id, Times)))
                     || Id <- [Used, Fresh]],
     [Many, None, Many / None].

@@ -11,7 +11,7 @@
 
 -define(SUP, 'Elixir.BenchIsolation').
 -define(HEALTHY, 50).
--define(HANGING, 1500).
+-define(HANGING, bench:scaled(1500)).
 -define(CALL_EVERY_MS, 10).
 -define(TIMER_MS, 200).
 -define(PASSIVATE_MS, 1500).

@@ -11,10 +11,11 @@
 
 -export([rows/0]).
 
+-import(bench, [scaled/1, scaled/2]).
 -import(bench_quorum, [compare/4, releases/0, ring/4, on/3, nodes_of/1, ids/2, stop/1]).
 
 -define(SYNC, [{sync, true}]).
--define(WINDOW_S, 10).
+-define(WINDOW_S, scaled(10)).
 
 -spec rows() -> [{string(), fun((file:filename()) -> term())}].
 rows() ->
@@ -36,9 +37,8 @@ first(Dir) ->
                 Client = bench_quorum:beam(Release),
                 on(Client, start_client, [App, nodes_of(Members)]),
                 on(Client, each, [ids(30, 101), update]),
-                Call = fun() ->
-                    {length([on(Client, each, [[Id], update]) || Id <- ids(200, 100)]), 0}
-                end,
+                Ids = ids(scaled(200), 100),
+                Call = fun() -> {length([on(Client, each, [[Id], update]) || Id <- Ids]), 0} end,
                 [_, _, _, _, Packets, _] =
                     bench_cost:per_operation(nodes_of([Client | Members]), Call),
                 stop([Client | Members]),
@@ -48,8 +48,9 @@ first(Dir) ->
 %% Each round has a ring of its own, so that all receipts expire in the same four minutes. One more
 %% ring shows what an idle one takes in that time.
 receipts(Dir) ->
-    Count = 5000,
-    Ids = ids(500, 100),
+    Count = scaled(5000),
+    Ids = ids(scaled(500), 100),
+    ExpiryS = scaled(250),
     Begin = fun(Release, Transfers) ->
         [First | _] = Members = ring(Dir, Release, ?SYNC, 3),
         on(First, each, [Ids, update]),
@@ -57,7 +58,7 @@ receipts(Dir) ->
             on(First, transfers, [Ids, Transfers]),
             timer:sleep(1000)
         end),
-        {Members, erpc:send_request(node(), fun() -> [Early, resting_us(Members, 250)] end)}
+        {Members, erpc:send_request(node(), fun() -> [Early, resting_us(Members, ExpiryS)] end)}
     end,
     Runs = [[Begin(Release, Transfers) || {_, Release} <- releases()]
             || Transfers <- [0 | lists:duplicate(bench_quorum:rounds(), Count)]],
@@ -74,18 +75,20 @@ undue(Dir, #{url := Url} = Server) ->
     Cost = fun(Release, Size) ->
         Schema = "of_" ++ integer_to_list(erlang:unique_integer([positive])),
         [First | _] = Members = ring(Dir, Release, [{store, Url}, {store_schema, Schema}], Size),
-        Rate = fun(_) -> bench_postgres:cpu_us(Server, fun() -> timer:sleep(6000) end) / 6 end,
+        Ms = scaled(6000),
+        Wait = fun() -> timer:sleep(Ms) end,
+        Rate = fun(_) -> 1000 * bench_postgres:cpu_us(Server, Wait) / Ms end,
         Rates = fun() ->
-            timer:sleep(10000),
+            timer:sleep(scaled(10000)),
             lists:map(Rate, lists:seq(1, bench_quorum:rounds()))
         end,
         Without = Rates(),
-        on(First, each, [ids(500, 100), {timers, 20}]),
+        on(First, each, [ids(scaled(500), 100), {timers, 20}]),
         With = Rates(),
         stop(Members),
         lists:zipwith(fun(Before, After) -> [Before, After - Before] end, Without, With)
     end,
-    Columns = [lists:zipwith(fun lists:append/2, Cost(Release, 3), Cost(Release, 12))
+    Columns = [lists:zipwith(fun lists:append/2, Cost(Release, 3), Cost(Release, scaled(12, 4)))
                || {_, Release} <- releases()],
     bench_quorum:report("PostgreSQL's CPU time, us a second",
                         ["3 idle members", "    more for 10,000 timers", "12 idle members",
@@ -95,8 +98,9 @@ undue(Dir, #{url := Url} = Server) ->
 %% A call that fails, or that finds a server without its state, ends the benchmark.
 thirty(Dir, #{url := Url}) ->
     [{Name, Release} | _] = releases(),
-    [{_, Seed} = First | _] = Members = ring(Dir, Release, [{store, Url}], 29),
-    Ids = ids(3000, 100),
+    Size = scaled(30, 4),
+    [{_, Seed} = First | _] = Members = ring(Dir, Release, [{store, Url}], Size - 1),
+    Ids = ids(scaled(3000, 100), 100),
     on(First, each, [Ids, update]),
     compare("a thirtieth member on PostgreSQL, until each of its servers has answered",
             ["join, ms", "kill, ms", "saving calls a second, 16 callers"], [{Name, Release}],
@@ -106,7 +110,7 @@ thirty(Dir, #{url := Url}) ->
                 Join = bench_quorum:ms(fun() ->
                     bench_quorum:start(New, Dir, Release, [{join, [Seed]}, {store, Url}]),
                     bench_quorum:await_ready(New, Dir, Release),
-                    bench_quorum:await_owners([First], 30),
+                    bench_quorum:await_owners([First], Size),
                     on(First, each, [Owned(), has_been_updated])
                 end),
                 Rate = bench_quorum:rate(First, Ids, 16),
@@ -119,8 +123,11 @@ thirty(Dir, #{url := Url}) ->
     stop(Members).
 
 supervisors(Dir) ->
+    Count = scaled(200),
     compare("a fourth member joins", ["CPU time for each of 200 supervisors, us"], releases(),
-            fun(Release) -> [(join_us(Dir, Release, 200) - join_us(Dir, Release, 0)) / 200] end).
+            fun(Release) ->
+                [(join_us(Dir, Release, Count) - join_us(Dir, Release, 0)) / Count]
+            end).
 
 join_us(Dir, Release, Further) ->
     [{_, First} | _] = Members = ring(Dir, Release, ?SYNC, 3),
@@ -141,11 +148,11 @@ waiting(Dir) ->
             ["CPU time beyond idling, us a second"], releases(),
             fun(Release) ->
                 [First | _] = Members = ring(Dir, Release, ?SYNC, 3),
-                on(First, each, [ids(100, 100), update]),
-                timer:sleep(2000),
+                on(First, each, [ids(scaled(100), 100), update]),
+                timer:sleep(scaled(2000)),
                 Idle = resting_us(Members, ?WINDOW_S),
-                on(First, start_waiting, [ids(100, 100), 100]),
-                timer:sleep(3000),
+                on(First, start_waiting, [ids(scaled(100), 100), 100]),
+                timer:sleep(scaled(3000)),
                 Waiting = resting_us(Members, ?WINDOW_S),
                 stop(Members),
                 [(Waiting - Idle) / ?WINDOW_S]

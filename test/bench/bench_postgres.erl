@@ -7,7 +7,7 @@
 
 -export([rows/0, paced/2, with_server/2, cpu_us/2]).
 
--define(RUNS, 5).
+-define(RUNS, bench_quorum:rounds()).
 -define(CALLERS, [1, 16, 256]).
 
 -type server() :: #{program := port(), url := string(), bin := string()}.
@@ -46,19 +46,20 @@ compare([Direct, Pooled], Callers) ->
 
 -spec database(file:filename(), server()) -> ok.
 database(Dir, Server) ->
-    [Three, Twelve] = [cpu_per_update(Dir, Server, Size) || Size <- [3, 12]],
+    [Three, Twelve] = [cpu_per_update(Dir, Server, Size) || Size <- [3, bench:scaled(12, 4)]],
     io:format("us of PostgreSQL's CPU per update, 12 / 3 members: ~b / ~b = ~.2f (target 1.5)~n",
               [Twelve, Three, Twelve / Three]).
 
 cpu_per_update(Dir, #{url := Url} = Server, Size) ->
     Schema = "of_" ++ integer_to_list(Size),
     {Members, Pids} = bench_store:ring(Dir, Size, [{store, Url}, {store_schema, Schema}]),
+    Count = bench:scaled(400, 20),
     Update = fun() ->
-        Results = erpc:multicall([Node || {_, Node} <- Members], ?MODULE, paced, [Pids, 400]),
+        Results = erpc:multicall([Node || {_, Node} <- Members], ?MODULE, paced, [Pids, Count]),
         [{ok, ok}] = lists:usort(Results),
         ok
     end,
-    Run = fun(_) -> cpu_us(Server, Update) div (400 * Size) end,
+    Run = fun(_) -> cpu_us(Server, Update) div (Count * Size) end,
     Median = bench:median(lists:map(Run, lists:seq(1, ?RUNS))),
     stop(Members),
     Median.
@@ -96,7 +97,8 @@ cpu_us(OsPid) ->
 -spec growth(file:filename(), server()) -> ok.
 growth(Dir, #{url := Url} = Server) ->
     [{_, Node} | _] = Members = bench_store:members(Dir, 3, [{store, Url}], bench_servers),
-    Ids = [{small, Id} || Id <- lists:seq(1, 10000)],
+    Count = bench:scaled(10000),
+    Ids = [{small, Id} || Id <- lists:seq(1, Count)],
     Rounds = max(1, list_to_integer(os:getenv("BENCH_UPDATES", "1000000")) div 50000),
     Number = fun(Query) -> list_to_integer(psql(Server, Query)) end,
     Log = fun() -> Number("select pg_current_wal_lsn() - $$0/0$$") end,
@@ -107,7 +109,7 @@ growth(Dir, #{url := Url} = Server) ->
         Bytes = Number("select sum(pg_total_relation_size(relid)) from pg_stat_user_tables "
                        "where schemaname = $$supervisorring$$"),
         io:format("    after ~7b updates: ~b KiB of tables, ~b bytes of WAL per update~n",
-                  [Fifth * Rounds * 10000, Bytes div 1024, (Log() - Before) div (Rounds * 10000)])
+                  [Fifth * Rounds * Count, Bytes div 1024, (Log() - Before) div (Rounds * Count)])
     end, lists:seq(1, 5)),
     stop(Members).
 

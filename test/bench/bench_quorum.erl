@@ -20,6 +20,8 @@
 -export([releases/0, ring/4, beam/1, start/4, await_ready/3, on/3, nodes_of/1, ids/2, stop/1]).
 -export([await_owners/2, ms/1]).
 
+-import(bench, [scaled/1, scaled/2]).
+
 -type member() :: {Peer :: pid(), node()}.
 
 -define(LOAD, bench_quorum_load).
@@ -29,9 +31,10 @@
 
 -spec rows() -> [{string(), fun((file:filename()) -> term())}].
 rows() ->
-    [{"saves", fun(Dir) -> saves(Dir, [{sync, false}], ids(1000, ?SMALL), ?CALLERS, mnesia) end},
-     {"synced", fun(Dir) -> saves(Dir, [{sync, true}], ids(1000, ?SMALL), ?CALLERS, ra) end},
-     {"megabyte", fun(Dir) -> saves(Dir, [{sync, false}], ids(48, 1000000), [1, 16], mnesia) end},
+    {Small, Large} = {ids(scaled(1000), ?SMALL), ids(scaled(48), 1000000)},
+    [{"saves", fun(Dir) -> saves(Dir, [{sync, false}], Small, ?CALLERS, mnesia) end},
+     {"synced", fun(Dir) -> saves(Dir, [{sync, true}], Small, ?CALLERS, ra) end},
+     {"megabyte", fun(Dir) -> saves(Dir, [{sync, false}], Large, [1, 16], mnesia) end},
      {"rewritten", fun rewritten/1}, {"transfers", fun transfers/1}, {"idle", fun idle/1},
      {"moves", fun moves/1}, {"bystander", fun bystander/1}, {"fill", fun fill/1}].
 
@@ -50,7 +53,7 @@ saves(Dir, Settings, [{_, Bytes} | _] = Ids, Callers, Rival) ->
     [stop(Members) || {_, {Members, _}} <- Clusters].
 
 rewritten(Dir) ->
-    Ids = ids(48, 1000000),
+    Ids = ids(scaled(48), 1000000),
     Rings = [{Name, ring(Dir, Release, [])} || {Name, Release} <- releases()],
     _ = [on(Member, prepare_rewrites, [1000000]) || {_, Members} <- Rings, Member <- Members],
     _ = [on(First, each, [Ids, update]) || {_, [First | _]} <- Rings],
@@ -63,7 +66,7 @@ transfers(Dir) -> [transfers(Dir, [{sync, Sync}]) || Sync <- [true, false]].
 
 transfers(Dir, Settings) ->
     Count = 5 * hd(option("BENCH_MS", "2000")) div 2,
-    Ids = ids(500, ?SMALL),
+    Ids = ids(scaled(500), ?SMALL),
     Rings = [{Name, ring(Dir, Release, Settings)} || {Name, Release} <- releases()],
     _ = [on(First, each, [Ids, update]) || {_, [First | _]} <- Rings],
     compare(io_lib:format("transfers a second, settings ~w", [Settings]),
@@ -71,7 +74,8 @@ transfers(Dir, Settings) ->
             fun([First | _] = Members) ->
                 bench_cost:per_operation(nodes_of(Members), fun() ->
                     Rate = on(First, transfers, [Ids, Count]),
-                    timer:sleep(2000), % The last erasures count, and disturb no other contender.
+                    %% The last erasures count, and disturb no other contender.
+                    timer:sleep(scaled(2000)),
                     {Count, Rate}
                 end)
             end),
@@ -81,16 +85,17 @@ idle(Dir) ->
     compare("4000 active servers that are idle",
             ["bytes each", "    in the BEAMs", "    in the programs",
              "first saving calls a second, 64 callers"],
-            releases(), fun(Release) -> rest(ring(Dir, Release, []), ids(4000, ?SMALL)) end).
+            releases(),
+            fun(Release) -> rest(ring(Dir, Release, []), ids(scaled(4000), ?SMALL)) end).
 
 %% The first servers load the code, and do not count. Nothing forces a garbage collection.
 rest([First | _] = Members, Ids) ->
     Memory = fun(Servers) ->
         _ = [on(First, each, [Servers, update]) || _ <- [1, 2, 3]],
-        timer:sleep(3000),
+        timer:sleep(scaled(3000)),
         bench_cost:memory(nodes_of(Members))
     end,
-    Before = Memory(ids(200, ?SMALL + 1)),
+    Before = Memory(ids(scaled(200), ?SMALL + 1)),
     Bytes = [(New - Old) / length(Ids) || {Old, New} <- lists:zip(Before, Memory(Ids))],
     Ms = ms(fun() -> on(First, each, [Ids, update]) end),
     stop(Members),
@@ -140,7 +145,7 @@ hang([First, _, {_, Node} = Bystander] = Members) ->
     Load = on(First, start_load, [Ids, 16]),
     try
         "" = os:cmd(["kill -STOP " | OsPids]),
-        timer:sleep(8000),
+        timer:sleep(scaled(8000)),
         [maps:get(longest_ms, on(First, stop_load, [Load]))]
     after
         _ = os:cmd(["kill -CONT " | OsPids]),
@@ -177,7 +182,8 @@ restore({_, Node}, Dir, #{program := Program}, Count) ->
 
 %% The new member is filled when it is ready and has served a stored state.
 fill(Dir, Release, [First | _] = Members) ->
-    Ids = ids(1000, ?SMALL),
+    %% The new member has to own one of them.
+    Ids = ids(scaled(1000, 100), ?SMALL),
     passivate(Members),
     AtRest = lists:max([on(Member, reset_peak, []) || Member <- Members]),
     {_, Node} = New = beam(Release),

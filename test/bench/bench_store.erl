@@ -14,9 +14,9 @@
 -compile({no_auto_import, [apply/3]}).
 
 -define(SUP, 'Elixir.BenchStore').
--define(SERVERS, 1000).
--define(RUNS, 5).
--define(RUN_MS, 600).
+%% Each member has to get some of the servers.
+-define(SERVERS, bench:scaled(1000, 100)).
+-define(RUN_MS, bench:scaled(600, 100)).
 
 rows() ->
     [{"checkpoints", fun checkpoints/1}].
@@ -29,13 +29,14 @@ checkpoints(Dir) ->
              {"on demand by id, sync", bench_servers:small_servers(Dir, ids())}
              | [{"ra", ra(Dir, Paths)} || Paths <- [ra_paths()], Paths =/= []]]),
     [compare([{io_lib:format("embedded, ~b members", [Size]), ring(Dir, Size, [])}])
-     || Size <- [5, 10]],
+     || Size <- lists:usort([bench:scaled(5, 4), bench:scaled(10, 4)])],
     ok.
 
 %% The contenders take turns in each run.
 compare(Contenders) ->
     Rates = [{Name, Callers, rate(Cluster, Callers)}
-             || _ <- lists:seq(1, ?RUNS), {Name, Cluster} <- Contenders, Callers <- [1, 16, 256]],
+             || _ <- lists:seq(1, bench_quorum:rounds()), {Name, Cluster} <- Contenders,
+                Callers <- [1, 16, 256]],
     Median = fun(Name, Callers) ->
         bench:median([Rate || {Of, By, Rate} <- Rates, Of =:= Name, By =:= Callers])
     end,
@@ -153,7 +154,8 @@ load(Pids, Callers, Ms) ->
     lists:sum([erpc:receive_response(Request) || Request <- Requests]).
 
 update(Until, Count) ->
-    case element(rand:uniform(?SERVERS), persistent_term:get(?MODULE)) of
+    Servers = persistent_term:get(?MODULE),
+    case element(rand:uniform(tuple_size(Servers)), Servers) of
         {Sup, Id} -> true = supervisorring:call(Sup, Id, update);
         Pid -> ok = gen_server:call(Pid, update)
     end,

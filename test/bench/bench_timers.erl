@@ -3,12 +3,14 @@
 %%   timers   the lateness of 500 timers a second that wake their servers, and the rate of transfers
 %%   pending  memory and failover among 100,000 and 1,000,000 pending timers, four of each server
 %%
-%% Each figure is the median of five rounds. BENCH_SCALE divides these numbers, for a quick run.
+%% Each figure is the median of BENCH_ROUNDS rounds (5). BENCH_SCALE divides these numbers.
 -module(bench_timers).
 -behaviour(supervisorring_server).
 
 -export([rows/0, supervise/0, lateness/1, transfers/1, fill/1, await_passivation/0, wake/1]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
+
+-import(bench, [scaled/1, scaled/2]).
 
 -define(SUP, 'Elixir.BenchTimers').
 -define(CALLERS, 64).
@@ -20,8 +22,6 @@ rows() ->
     [{"timers", fun(Dir) -> with_each_store(Dir, fun timers/3) end},
      {"pending", fun(Dir) -> with_each_store(Dir, fun pending/3) end}].
 
-scaled(Count) -> Count div list_to_integer(os:getenv("BENCH_SCALE", "1")).
-
 with_each_store(Dir, Row) ->
     Run = fun(Store, Settings) -> Row(Dir, Store, [{partitions, quorum} | Settings]) end,
     Run("embedded, sync: false", [{sync, false}]),
@@ -31,7 +31,7 @@ timers(Dir, Store, Settings) ->
     [{_, Node} | _] = Members = bench_store:members(Dir, 3, Settings, ?MODULE),
     Medians = fun(Function, Count) ->
         bench_servers:medians([erpc:call(Node, ?MODULE, Function, [scaled(Count)])
-                               || _ <- lists:seq(1, 5)])
+                               || _ <- lists:seq(1, bench_quorum:rounds())])
     end,
     io:format("timers, ~s: at ~b a second, lateness p50 ~b ms, p99 ~b ms   (target: 100)~n",
               [Store, scaled(500) | Medians(lateness, 500)]),
@@ -45,7 +45,7 @@ pending(Dir, Store, Settings) ->
     Measure = fun(Count, Before) ->
         erpc:call(Node, ?MODULE, fill, [Count div ?TIMERS_OF_SERVER]),
         {Rounds, After} = lists:mapfoldl(fun(_, Ring) -> fail_over(Dir, Ring) end, Before,
-                                         lists:seq(1, 5)),
+                                         lists:seq(1, bench_quorum:rounds())),
         io:format("~b pending timers, ~s: ~.1f MiB a member, failover ~.1f ms~n",
                   [Count, Store | bench_servers:medians(Rounds)]),
         After
@@ -71,7 +71,7 @@ fail_over(Dir, [{_, Node} = First, Second, {_, Victim}]) ->
 
 -spec supervise() -> ok.
 supervise() ->
-    Options = [{name, ?SUP}, {on_demand, ?MODULE}, {passivate_after, 2000}],
+    Options = [{name, ?SUP}, {on_demand, ?MODULE}, {passivate_after, scaled(2000, 100)}],
     {ok, Sup} = supervisorring_plain:start_link(Options),
     unlink(Sup),
     ok.
@@ -79,7 +79,8 @@ supervise() ->
 %% Returns the median and the 99th percentile of three seconds. Each timer has to wake its server.
 -spec lateness(PerSecond :: pos_integer()) -> [Ms :: integer()].
 lateness(Rate) ->
-    {Self, Count, First} = {self(), 3 * Rate, os:system_time(millisecond) + 8000},
+    %% All servers have to be passivated before the first timer is due.
+    {Self, Count, First} = {self(), 3 * Rate, os:system_time(millisecond) + scaled(8000, 4000)},
     each(Count, fun(N) -> {{alarm, N}, {ring_at, First + N * 1000 div Rate, Self}} end),
     Late = lists:sort([receive {late, Ms, WasWoken} -> true = WasWoken, Ms end
                        || _ <- lists:seq(1, Count)]),

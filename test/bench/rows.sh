@@ -1,0 +1,67 @@
+# Sourced by run.sh and smoke.sh, with their arguments: BUILD_DIRECTORY [ROW...]. It compiles the
+# benchmarks into a temporary directory, starts an epmd, and defines the functions that run rows.
+# shellcheck shell=sh
+build=$(cd "$1" && pwd)
+shift
+
+beam_rows="calls actor_reads actor_saves pooler database growth checkpoints"
+beam_rows="$beam_rows handlers saves synced megabyte moves bystander fill"
+beam_rows="$beam_rows rewritten transfers idle timers pending isolation"
+beam_rows="$beam_rows first receipts undue supervisors waiting thirty children distance"
+rows=${*:-native $beam_rows}
+wanted() { case " $rows " in *" $1 "*) ;; *) return 1 ;; esac; }
+
+for row in $rows; do
+  case " native $beam_rows " in
+    *" $row "*) ;;
+    *) echo "There is no row $row. The rows are: native $beam_rows" >&2 && exit 2 ;;
+  esac
+done
+
+cd "$(dirname "$0")" || exit
+dir=$(mktemp -d)
+epmd_pid=""
+cleanup() {
+  [ -z "$epmd_pid" ] || kill "$epmd_pid" 2>/dev/null || true
+  rm -rf "$dir"
+}
+trap cleanup EXIT
+
+# The benchmarks have an epmd of their own, so that they touch nothing else on the machine.
+export ERL_EPMD_PORT="${BENCH_EPMD_PORT:-24369}"
+epmd=$(command -v epmd || find /usr/lib/erlang -name epmd | head -n 1)
+"$epmd" -address 127.0.0.1 >/dev/null 2>&1 &
+epmd_pid=$!
+
+umask 077
+head -c 24 /dev/urandom | od -An -tx1 | tr -d ' \n' >"$dir/cookie"
+mkdir "$dir/ebin"
+printf '%s\n' bench*.erl ../ct/support/slow_wire.erl ../../erl/*/*.erl |
+  xargs -P "$(nproc)" -n 32 erlc -W0 -o "$dir/ebin"
+if wanted distance; then
+  "${CXX:-g++}" -std=c++20 -Wall -Wextra -fPIC -shared slow_sync.cpp -o "$dir/slow_sync.so"
+fi
+
+export BENCH_EBIN="$dir/ebin" BENCH_APPLICATION="$PWD/../../erl/supervisorring.app.src"
+export BENCH_RINGNODE="$build/cnode/program/cli/ringnode" BENCH_SLOW_SYNC="$dir/slow_sync.so"
+export BENCH_WORKERS="$build/cnode/examples/libcounter.so"
+export BENCH_ACTORS="$build/test/bench/bench_actors"
+
+# A limit of 0 stands for none.
+limited() { timeout --foreground --signal KILL "${BENCH_LIMIT_S:-0}" "$@"; }
+
+# The node logs each of its deliberate crashes, so its log is shown only if it fails.
+run_native() {
+  limited "$build/test/bench/bench_supervision" bench_supervision@127.0.0.1 "$dir/cookie" \
+    $((100000 / ${BENCH_SCALE:-1})) 2>"$dir/bench_supervision.log" ||
+    { tail -n 5 "$dir/bench_supervision.log" >&2 && return 1; }
+}
+
+# Runs the rows $1 from one BEAM, in a directory of their own. Members are killed one by one, which
+# must not close the connections of the others.
+run_on_beam() {
+  own=$(mktemp -d -p "$dir")
+  cp "$dir/cookie" "$own"
+  limited env BENCH_DIR="$own" BENCH_ROWS="$1" \
+    erl -noshell -kernel prevent_overlapping_partitions false -pa "$dir/ebin" -s bench main
+}

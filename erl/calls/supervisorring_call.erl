@@ -132,7 +132,7 @@ cast(Sup, Id, Request) ->
 
 -spec cast_async(supervisorring:sup(), supervisorring:id(), Request :: term()) -> ok.
 cast_async(Sup, Id, Request) ->
-    Deliver = fun(Next) -> cast_by_gate(Sup, Id, Next, ?CAST_TIMEOUT_MS) end,
+    Deliver = fun(Next) -> cast_by_gate(Sup, Id, Next, courier) end,
     supervisorring_cast_queue:cast({Sup, Id}, Request, Deliver).
 
 cast_now(Sup, Id, Request) ->
@@ -171,9 +171,10 @@ send_uncached({Sup, Id} = Name, Message) ->
         end,
     Found.
 
-cast_by_gate(Sup, Id, Request) -> cast_by_gate(Sup, Id, Request, ?CAST_IN_CALLER_MS).
+cast_by_gate(Sup, Id, Request) -> cast_by_gate(Sup, Id, Request, caller).
 
-cast_by_gate(Sup, Id, Request, Timeout) ->
+cast_by_gate(Sup, Id, Request, Who) ->
+    Timeout = case Who of caller -> ?CAST_IN_CALLER_MS; courier -> ?CAST_TIMEOUT_MS end,
     Cast = #request{sup = Sup, id = Id, what = {cast, Request}, until = until(Timeout)},
     try
         supervisorring_last_calls:searching(fun() -> cast_to_known(Cast) end)
@@ -188,7 +189,9 @@ cast_by_gate(Sup, Id, Request, Timeout) ->
                            [Id, 10, Sup, Reason, 20]);
         exit:_NotNow ->
             Late = Cast#request{until = until(?CAST_TIMEOUT_MS), what = {late, Request}},
-            _ = spawn(fun() -> try search(Late) catch _:_TooLate -> ok end end),
+            Search = fun() -> try search(Late) catch _:_TooLate -> ok end end,
+            %% A courier waits itself, or the casts behind this one would overtake it.
+            _ = case Who of caller -> spawn(Search); courier -> Search() end,
             ok
     end.
 

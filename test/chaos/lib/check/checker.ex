@@ -1,7 +1,7 @@
 defmodule Chaos.Checker do
   @moduledoc "Judges a history by the rules in README.md. It is a pure function of the records."
   alias Chaos.Check.{Epochs, Holder, Loss, Members, Once, Progress, Stored, Transfers, Writes}
-  alias Chaos.Check.{Far, Health}
+  alias Chaos.Check.{Far, Health, Order}
   alias Chaos.{History, Round}
 
   @doc "Returns the violations, oldest first."
@@ -17,8 +17,8 @@ defmodule Chaos.Checker do
     Enum.sort_by(per_child ++ per_run ++ idle_children_spared(history), & &1.at)
   end
 
-  defp child_checks(%{on_demand: true}), do: [Loss, Once, Writes]
-  defp child_checks(_child), do: [Loss, Holder, Epochs, Writes]
+  defp child_checks(%{on_demand: true}), do: [Loss, Once, Writes, Order]
+  defp child_checks(_child), do: [Loss, Holder, Epochs, Writes, Order]
 
   defp idle_children_spared(%{plan: %{test: :chaos}}), do: []
 

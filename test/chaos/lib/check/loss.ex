@@ -28,7 +28,8 @@ defmodule Chaos.Check.Loss do
 
     casts =
       for %{name: name, value: value} <- own(history, :operation),
-          name in [:cast, :via_cast],
+          name in [:cast, :async_cast, :via_cast],
+          into: MapSet.new(),
           do: value
 
     applied =

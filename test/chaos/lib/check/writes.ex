@@ -3,6 +3,7 @@ defmodule Chaos.Check.Writes do
   import Chaos.History
   alias Chaos.Round
 
+  @casts [:cast, :async_cast]
   @cast_delay_us 2_000_000
 
   def check(history),
@@ -10,7 +11,11 @@ defmodule Chaos.Check.Writes do
 
   # A call to a server on demand runs again if its first result was not saved.
   defp repeated(history) do
-    casts = for %{name: :cast, value: value} <- own(history, :operation), do: value
+    casts =
+      for %{name: name, value: value} <- own(history, :operation),
+          name in @casts,
+          into: MapSet.new(),
+          do: value
 
     for {value, [_, _ | _] = runs} <- Enum.group_by(own(history, :apply), & &1.value),
         not history.child.on_demand or value in casts do
@@ -51,8 +56,8 @@ defmodule Chaos.Check.Writes do
   defp lost_casts(history) do
     applied = MapSet.new(own(history, :apply), & &1.value)
 
-    for %{name: :cast, result: :ok} = cast <- own(history, :operation),
-        cast.value not in applied and all(history, :finished) != [],
+    for %{name: name, result: :ok} = cast <- own(history, :operation),
+        name in @casts and cast.value not in applied and all(history, :finished) != [],
         Chaos.Check.Progress.must_succeed?(history, %{cast | at: cast.at + @cast_delay_us}) do
       violation(:progress, "A cast was not delivered in a healthy ring.", [cast])
     end

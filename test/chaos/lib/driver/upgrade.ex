@@ -45,7 +45,8 @@ defmodule Chaos.Upgrade do
       states: choices.states || @states,
       rounds: rounds,
       children: children() ++ servers(),
-      operations: choices.operations
+      # The earlier release may lack `cast/4`.
+      operations: choices.operations -- [:async_cast]
     }
   end
 

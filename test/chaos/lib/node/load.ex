@@ -97,8 +97,16 @@ defmodule Chaos.Load do
 
     spawn(fn ->
       Process.sleep(delay_ms)
-      perform(child, name, @timeout_ms)
+      if name == :async_cast, do: stream(child), else: perform(child, name, @timeout_ms)
     end)
+  end
+
+  # The gaps let a cast find the earlier ones queued, under way or handled.
+  defp stream(child) do
+    for name <- [:async_cast, :async_cast, Enum.random([:async_cast, :cast, :call])] do
+      perform(child, name, @timeout_ms)
+      Process.sleep(Enum.random([0, 0, 2, 30]))
+    end
   end
 
   defp launch_lifecycle(template) do
@@ -114,7 +122,7 @@ defmodule Chaos.Load do
     result = Operation.run(name, child, value, timeout)
     outcome = [began: began, at: Journal.now(), result: result, probe: timeout < @timeout_ms]
     fields = [id: child.id, kind: child.kind, name: name, value: value, member: member]
-    GenServer.call(__MODULE__, {:record, fields ++ outcome}, :infinity)
+    GenServer.call(__MODULE__, {:record, [caller: self()] ++ fields ++ outcome}, :infinity)
     Operation.expected?(name, result)
   end
 

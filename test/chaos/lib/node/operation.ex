@@ -3,14 +3,17 @@ defmodule Chaos.Operation do
   alias Chaos.{Child, Ledger}
 
   @demanding [:slow_call, :nested_call, :crashing_call]
-  @writes [:call, :cast, :via_call, :via_cast, :exec, :keyed_call | @demanding]
+  @writes [:call, :cast, :async_cast, :via_call, :via_cast, :exec, :keyed_call | @demanding]
   @queries [:read, :find, :explain, :start_child, :start_children, :restart_child, :delete_child]
   @only_on_demand [:keyed_call, :consistent_read | @demanding]
 
   def all, do: Enum.uniq(@writes ++ @queries ++ @only_on_demand)
 
   def write?(name), do: name in @writes
-  def applies?(name, %{on_demand: true}), do: name in [:call, :cast, :read | @only_on_demand]
+
+  def applies?(name, %{on_demand: true}),
+    do: name in [:call, :cast, :async_cast, :read | @only_on_demand]
+
   def applies?(name, _child) when name in @only_on_demand, do: false
   def applies?(name, child), do: name != :exec or child.runtime not in [:cpp, :mixed]
 
@@ -32,6 +35,7 @@ defmodule Chaos.Operation do
     case name do
       :call -> Supervisorring.call(sup, id, append, timeout)
       :cast -> Supervisorring.cast(sup, id, append)
+      :async_cast -> Supervisorring.cast(sup, id, append, wait: false)
       :read -> Supervisorring.call(sup, id, :read, timeout)
       :consistent_read -> Supervisorring.call(sup, id, :read, timeout: timeout, consistent: true)
       :keyed_call -> call_twice(child, append, timeout)
@@ -48,6 +52,9 @@ defmodule Chaos.Operation do
 
       :cast ->
         Supervisorring.cast(sup, id, Ledger.cast_message(append))
+
+      :async_cast ->
+        Supervisorring.cast(sup, id, Ledger.cast_message(append), wait: false)
 
       :via_call ->
         Ledger.call({:via, :supervisorring, {sup, id}}, append)
@@ -110,7 +117,7 @@ defmodule Chaos.Operation do
       name in [:call, :read, :via_call, :exec | @only_on_demand] ->
         match?({:state, _, _}, result)
 
-      name in [:cast, :via_cast, :terminate, :remove] ->
+      name in [:cast, :async_cast, :via_cast, :terminate, :remove] ->
         result == :ok
 
       name in [:find, :explain] ->

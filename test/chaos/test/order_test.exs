@@ -1,0 +1,33 @@
+defmodule Chaos.OrderTest do
+  use ExUnit.Case, async: true
+  import Chaos.Fixture
+
+  @first {:c, 1}
+  @second {:b, 150}
+
+  test "one instance handles a caller's casts in their order, even amid a fault" do
+    assert judge_casts([pause: [:a]], [{1, @first}, {2, @first}]) == []
+    assert judge_casts([pause: [:a]], [{2, @first}, {1, @first}]) == [:order]
+  end
+
+  test "a handoff keeps that order, but a fenced instance may be late" do
+    assert :order in judge_casts([drain: [:c]], [{2, @second}, {1, @first}])
+    assert judge_casts([pause: [:c]], [{2, @second}, {1, @first}]) == []
+  end
+
+  test "the casts of different callers have no order" do
+    assert judge_casts([pause: [:a]], [{2, @first}, {1, @first}], [:one, :other]) == []
+  end
+
+  defp judge_casts(events, runs, callers \\ [:one, :one]) do
+    casts =
+      for {caller, value} <- Enum.with_index(callers, 1),
+          do: Map.put(operation(110 + value, :async_cast, :ok, value), :caller, caller)
+
+    applied =
+      for {{value, instance}, at} <- Enum.with_index(runs, 160),
+          do: record(:apply, at, instance, value: value)
+
+    violated(:quorum, :server_none, events, [casts, applied])
+  end
+end

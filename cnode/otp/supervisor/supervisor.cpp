@@ -82,7 +82,9 @@ void Supervisor::start_failed(StartToken token, const Term& reason, Instant now)
     if (child.busy->abandoned && reason.is_atom("killed")) answer_terminated(child);
     if (answer) {
       const Term why = tuple(reason, to_child_record(*child.spec, atom("undefined")));
-      effects_.emplace_back(SupReply{call, tuple(atom("error"), why), reason});
+      // A start that was given up has not failed by itself, whatever its reason says.
+      const auto failure = child.busy->abandoned ? std::nullopt : std::optional(reason);
+      effects_.emplace_back(SupReply{call, tuple(atom("error"), why), failure});
     }
     return forget(seq, id, now);
   }

@@ -152,7 +152,28 @@ void Activator::read_record(ProcessContext& context, const Term& id, const Store
                     });
 }
 
+// Activations share the start that is under way. In the supervisor's queue, each would start the
+// server once more after a minority has ended that start, long after its caller has given up.
 void Activator::start_server(ProcessContext& context, const Term& id, Answer then) {
+  if (const auto [open, is_first] = behind_start_.try_emplace(id); !is_first) {
+    if (open->second.size() < kMaxWaitingCalls) open->second.push_back(std::move(then));
+    else then(context, error_answer(atom("not_ready")));
+    return;
+  }
+
+  request_start(context, id,
+                [this, id, first = std::move(then)](ProcessContext& own, const Term& answer) {
+                  auto behind = behind_start_.extract(id);
+                  first(own, answer);
+                  // The server's own failure counts only for the caller whose attempt it was.
+                  for (Answer& next : behind.mapped()) {
+                    if (answer.is_tagged("failed", 2)) request_start(own, id, std::move(next));
+                    else next(own, answer);
+                  }
+                });
+}
+
+void Activator::request_start(ProcessContext& context, const Term& id, Answer then) {
   local_.start_server(context, sup_.flags.on_demand->spec_for(id),
                       [this, then = std::move(then)](ProcessContext& own, const SupReply& reply) {
                         if (reply.value.is_tagged("ok", 2)) {

@@ -73,6 +73,7 @@ class Activator {
   };
 
   void start_server(ProcessContext&, const Term& id, Answer then);
+  void request_start(ProcessContext&, const Term& id, Answer then);
   void answer_caller(ProcessContext&, const Term& from, const Term& id, const Term& answer);
   void note_failed_activation(ProcessContext&, const Term& id, const Term& reason);
   // As Store::read(), but it answers in this process.
@@ -95,6 +96,8 @@ class Activator {
   SupervisorState& sup_;
   // All callers of one id need only one place, so they must not each evict a server.
   OrderedTable<Term, Activation> awaiting_room_;
+  // For each start under way, the activations that have come since.
+  std::unordered_map<Term, std::vector<Answer>> behind_start_;
   bool room_timer_is_set_ = false;
   Evictions evictions_;
   PassivationTurns turns_;

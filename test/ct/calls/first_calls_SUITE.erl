@@ -15,7 +15,7 @@ suite() -> [{timetrap, {seconds, 90}}].
 all() -> [{group, languages}, {group, three_members}].
 
 groups() ->
-    [{languages, [a_first_call_looks_nothing_up]},
+    [{languages, [a_first_call_looks_nothing_up, first_calls_share_a_start]},
      {three_members, [the_copy_names_the_owners, a_child_is_found_where_no_guess_leads,
                       an_idle_client_outlives_a_failover]}].
 
@@ -50,6 +50,27 @@ a_first_call_looks_nothing_up(Config) ->
         [?assertEqual(1, run(new_id(Sup), [{add, 1}])) || Sup <- Sups, _ <- lists:seq(1, 10)],
         ?assertEqual([{call_count, 0}, {call_count, 0}],
                      [erlang:trace_info(Lookup, call_count) || Lookup <- Lookups])
+    end).
+
+%% When a start was given up, as it is in a minority, the server was started and given up once more
+%% for each call that had waited for it.
+first_calls_share_a_start(Config) ->
+    scripted_kit:each(Config, [beside, c_node], lasting, fun({Sup, _}) ->
+        Starts = scripted_kit:flag(),
+        Id = messages_kit:scripted(Sup, init, [{note, Starts}, {sleep, 500}]),
+        %% Only a start that has a state to load can be given up after its setup has begun.
+        1 = run(Id, [{add, 1}]),
+        ok = supervisorring:terminate_child(Sup, Id),
+        ok = file:delete(Starts),
+
+        Callers = server_kit:spawn_callers(20, fun(_) -> run(Id, [{add, 1}]) end),
+        scripted_kit:await_notes(Starts, 1),
+        timer:sleep(200),
+
+        %% It answers `not_found' if that has made the start fail, and `ok' if it comes too late.
+        _ = supervisorring:terminate_child(Sup, Id),
+        ?assertEqual(lists:seq(2, 21), lists:sort(server_kit:await(Callers))),
+        ?assertMatch(Count when Count =< 3, filelib:file_size(Starts))
     end).
 
 the_copy_names_the_owners(Config) ->

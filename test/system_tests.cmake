@@ -105,6 +105,7 @@ sr_chaos_test(chaos_large_store chaos EXTRA
   WITH SEED=83 EVENTS=replace STATES=200000 KINDS=mixed_on_demand)
 sr_chaos_test(chaos_5100012 chaos LONG WITH SEED=5100012 STATES=0)
 sr_chaos_test(chaos_durable chaos LONG WITH CLASS=durable SEED=13 SEEDS=2 JOBS=2)
+sr_chaos_test(chaos_far chaos LONG WITH CLASS=durable SEED=15)
 sr_chaos_test(chaos_lasting chaos LONG WITH CLASS=lasting SEED=5 SEEDS=4 JOBS=2)
 sr_chaos_test(chaos_supervisor chaos LONG WITH CLASS=supervisor SEED=1 SEEDS=6 JOBS=2)
 sr_chaos_test(chaos_isolation chaos LONG WITH CLASS=isolation SEED=1)
@@ -132,6 +133,13 @@ sr_system_test(dependency LONG LOCK checkout COMMAND ${make} test-dependency)
 sr_system_test(app_package LONG LOCK checkout COMMAND ${make} test-app-package)
 sr_system_test(example LONG COMMAND ${make} test-example)
 sr_system_test(example-29 LONG COMMAND test/platforms/newest-elixir.sh shop)
+
+# ---- benchmarks --------------------------------------------------------------------------------
+
+if(SUPERVISORRING_BENCH)
+  sr_system_test(bench_smoke LONG COMMAND test/bench/smoke.sh ${PROJECT_BINARY_DIR})
+  set_tests_properties(bench_smoke PROPERTIES RUN_SERIAL TRUE)
+endif()
 
 # ---- slots -------------------------------------------------------------------------------------
 

@@ -5,6 +5,8 @@
 %% and other messages stay in supervisorring_mailbox.
 -module(supervisorring_handler).
 
+-include("supervisorring_requests.hrl").
+
 -export([start_link/4, restart_link/4, run/2, ask/2, stop/3, traps_exits/1]).
 -export([init/5, init_again/5, loop/2]).
 
@@ -298,10 +300,11 @@ callback(Job, Handler) ->
 
 invoke({call, {Caller, _} = From, Message}, #handler{child = Child} = Handler) ->
     {Blocked, Call} = supervisorring_server_call:unwrap(Message),
-    {Id, Request} = case Call of
-                        {'$request', Key, _, Keep, _, Inner} -> {{Key, Keep}, Inner};
-                        _ -> {none, Call}
-                    end,
+    {Id, Request} =
+        case Call of
+            #'$request'{key = Key, keep = Keep, request = Inner} -> {{Key, Keep}, Inner};
+            _ -> {none, Call}
+        end,
     supervisorring_context:open_call(Child, Id, Blocked),
     work_for([Caller | supervisorring_server_call:callers(Message)], Handler),
     span(handle_call, [Request, From], Handler);

@@ -3,6 +3,8 @@
 %% cnode/worker/server/server_ledger.h is the same for a C++ server.
 -module(supervisorring_ledger).
 
+-include("supervisorring_requests.hrl").
+
 -export([load/1, snapshot/1, admit/4, activated/3, step/3, step/4, answer/3, forget/2]).
 -export([take_write/2, written/2, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
 -export([post/3, hold/3, serve_dispatcher/4, roll_back/1, save_erasures/2]).
@@ -16,7 +18,6 @@
 -type snapshot() :: {Version :: pos_integer(), Encoded :: erlang:iovec()}.
 -type step() :: snapshot() | unchanged.
 -type key() :: plain | {id, supervisorring_requests:key()}.
--type reply() :: {from(), key(), result() | {ack_later, result()}}.
 -type fullness() :: {Percent :: non_neg_integer(),
                      replies | messages | timers | dead_letters | senders}.
 
@@ -33,6 +34,18 @@
                %% The count of changes before its handler ran.
                since = queued :: queued | non_neg_integer()}).
 
+-record(reply, {to :: {pid(), Tag :: term()},
+                key :: key(),
+                result :: result(),
+                acks_later = false :: boolean()}).
+
+%% A call of the dispatcher whose job runs, and its reply if the handler returns.
+-record(job, {from :: from(),
+              reply = done :: done | {postponed, Ms :: non_neg_integer()}}).
+
+%% What the store has of a server. docs/internals/servers.md has the format.
+-record('$server', {format, version, state, horizon, entries}).
+
 -record(ledger, {requests :: supervisorring_requests:table(),
                  snapshot = {1, []} :: snapshot(),
                  is_stored = false :: boolean(),
@@ -43,6 +56,7 @@
                      supervisorring_inner_replies:receipts(),
                  writes_done = 0 :: non_neg_integer(),
                  changes = 0 :: non_neg_integer(),
+                 %% A change by the activation causes no write before the first step.
                  unsaved = nothing :: nothing | activation | change,
                  open = #{} :: #{from() => #call{}},
                  by_key = #{} :: #{supervisorring_requests:key() => from()},
@@ -52,22 +66,23 @@
                  staged = none :: none | {?TABLE:table()},
                  %% What the activation has posted waits here while the server has no saved state.
                  held = [] :: [{?TABLE:post(), time()}] | staged,
-                 %% The dispatcher's call whose job runs, and its reply if the handler returns.
-                 job = none :: none | {from(), done | {postponed, Ms :: non_neg_integer()}},
+                 job = none :: none | #job{},
                  message_edits = #{} :: ?TABLE:edits(), % for the next write
                  %% The last write that has been left to erase delivered messages.
                  erasing_write = 0 :: non_neg_integer(),
-                 %% In both, the newest reply is the first.
-                 waiting = [] :: [reply()],
-                 writing = none :: none | [reply()]}).
+                 %% These replies wait for the next write and for the open one, the newest first.
+                 waiting = [] :: [#reply{}],
+                 writing = none :: none | [#reply{}]}).
 -opaque ledger() :: #ledger{}.
 -export_type([ledger/0, result/0, snapshot/0, step/0, fullness/0]).
 
 -define(FORMAT, 1).
 -define(MAX_OPEN_CALLS, 10000).
+%% The store takes 1 MiB, and the fields before the state take less than 32 bytes.
 -define(MAX_RECORD_BYTES, (1024 * 1024 - 32)).
 %% A call without an id has no known deadline.
 -define(PLAIN_CALL_MS, 60000).
+%% A sweep goes through all open calls, so an overloaded server must not make one for each refusal.
 -define(SWEEP_MS, 1000).
 %% The key of an expired entry that marks the record of a server that has deleted itself.
 -define(DELETED, '$deleted').
@@ -80,7 +95,8 @@ load([]) ->
                       messages = ?TABLE:load([])}};
 load({Bytes, Rows}) ->
     case binary_to_term(Bytes) of
-        {'$server', ?FORMAT, Version, Saved, Horizon, #{} = Inline} ->
+        #'$server'{format = ?FORMAT, version = Version, state = Saved, horizon = Horizon,
+                   entries = #{} = Inline} ->
             Requests = supervisorring_requests:load(Horizon, maps:remove(?DELETED, Inline), Rows),
             IsDeleted = is_map_key(?DELETED, Inline),
             {case IsDeleted of true -> initial; false -> {Version, Saved} end,
@@ -106,7 +122,7 @@ has_state(#ledger{is_stored = IsStored, unsaved = Unsaved, is_deleted = IsDelete
 %% and `failed_before' one that gets the saved failure of its key.
 -spec admit(from(), Request :: term(), time(), ledger()) ->
           {new | retry | reuse | failed_before | refusal, ledger()}.
-admit(From, {'$request', {key, _} = Key, _, _, _, Request} = Call, Now, Before) ->
+admit(From, #'$request'{key = {key, _} = Key, request = Request} = Call, Now, Before) ->
     Digest = supervisorring_digests:of_request(Key, Request),
     case admit_call(From, Call, Now, Before) of
         {new, #ledger{open = #{From := Opened} = Open} = Ledger} ->
@@ -116,7 +132,8 @@ admit(From, {'$request', {key, _} = Key, _, _, _, Request} = Call, Now, Before) 
         Refusal ->
             Refusal
     end;
-admit(From, {'$request', _, _, _, Acks, _} = Call, Now, Ledger) when length(Acks) > 0 ->
+%% In place of MustSave, a caller may list the replies that it has got, which saves it a message.
+admit(From, #'$request'{mode = Acks} = Call, Now, Ledger) when length(Acks) > 0 ->
     admit_call(From, Call, Now, lists:foldl(fun forget/2, Ledger, Acks));
 admit(From, Call, Now, Ledger) ->
     admit_call(From, Call, Now, Ledger).
@@ -134,25 +151,31 @@ is_reused(Key, Digest, #ledger{by_key = ByKey, open = Open, requests = Requests}
         #{} -> supervisorring_digests:differs(Digest, Requests)
     end.
 
-admit_call(From, {'$request', Key, _, Keep, _, _}, _, #ledger{by_key = ByKey, open = Open} = Ledger)
+admit_call(From, #'$request'{key = Key, keep = Keep}, _Now, #ledger{by_key = ByKey} = Ledger)
   when is_map_key(Key, ByKey) ->
     First = map_get(Key, ByKey),
-    #call{retries = Retries, keep = Before} = Call = map_get(First, Open),
+    #{First := #call{retries = Retries, keep = Before} = Call} = Open = Ledger#ledger.open,
+
+    %% The first attempt may have run on an instance that has failed since. Only a write shows that
+    %% this one is still the holder.
     Joined = Call#call{retries = [From | Retries], keep = max(Keep, Before), must_save = true},
     {retry, Ledger#ledger{open = Open#{First := Joined}}};
-admit_call(From, {'$request', Key, Expires, Keep, Mode, Request}, Now, Ledger) ->
+admit_call(From, #'$request'{key = Key, expires = Expires, mode = Mode} = Request, Now, Ledger) ->
     case supervisorring_requests:check(Key, Expires, Now, Ledger#ledger.requests) of
         new ->
-            open(From, #call{key = {id, Key}, keep = Keep, must_save = Mode =:= true,
-                             ack = ack(Mode, Request)}, Now, Ledger);
-        {Verdict, Result} -> {Verdict, release({From, {id, Key}, Result}, Ledger)}
+            Call = #call{key = {id, Key}, keep = Request#'$request'.keep, must_save = Mode =:= true,
+                         ack = ack(Mode, Request#'$request'.request)},
+            open(From, Call, Now, Ledger);
+        %% A remembered result may not be saved yet, so it waits like any other.
+        {Verdict, Result} ->
+            {Verdict, release(#reply{to = From, key = {id, Key}, result = Result}, Ledger)}
     end;
 admit_call(From, _Request, Now, Ledger) ->
     open(From, #call{key = plain, keep = Now + ?PLAIN_CALL_MS}, Now, Ledger).
 
 %% A delivery needs no entry, since its receipt recognizes a repeat.
 ack(Acks, _Request) when is_list(Acks) -> later;
-ack(false, {'$messages', {next, _, _, _, _}, _, _}) -> never;
+ack(false, #'$messages'{guard = {next, _, _, _, _}}) -> never;
 ack(_Mode, _Request) -> at_once.
 
 open(From, #call{key = Key} = Call, _Now, #ledger{open = Open, by_key = ByKey} = Ledger)
@@ -162,7 +185,8 @@ open(From, #call{key = Key} = Call, _Now, #ledger{open = Open, by_key = ByKey} =
 open(From, Call, Now, #ledger{swept_at = At} = Ledger) when abs(Now - At) > ?SWEEP_MS ->
     open(From, Call, Now, sweep(Now, Ledger));
 open(From, #call{key = Key}, _Now, Ledger) ->
-    send({From, Key, {failed, overloaded}}, Ledger),
+    %% A refusal shows nothing of the state, so it need not wait for a write.
+    send(#reply{to = From, key = Key, result = {failed, overloaded}}, Ledger),
     {refusal, Ledger}.
 
 close(From, #call{key = Key}, #ledger{open = Open, by_key = ByKey} = Ledger) ->
@@ -190,6 +214,8 @@ is_any_deferred(Next) -> Next =/= none.
 -spec forget(supervisorring_requests:key(), ledger()) -> ledger().
 forget({'$reply', Key, Keep}, #ledger{requests = Requests} = Before) ->
     Ledger = release_inner(Key, replies, Before),
+
+    %% The caller no longer needs the reply, but a late repeat still must not run.
     case supervisorring_requests:has(Key, Requests) of
         true -> remember(#call{key = {id, Key}, keep = Keep}, {failed, reply_lost}, Ledger);
         false -> Ledger
@@ -261,8 +287,10 @@ step(From, Snapshot, Reply, #ledger{open = Open} = Ledger) ->
 begun(#call{since = queued} = Call, #ledger{changes = Changes}) -> Call#call{since = Changes};
 begun(Call, _Ledger) -> Call.
 
+%% The step has posted too, so the staged table already has the posts of the activation.
 change(Snapshot, #ledger{held = staged} = Ledger) ->
     change(Snapshot, Ledger#ledger{held = [], unsaved = change, is_deleted = false});
+%% The held posts come last, since this step may give the server the state that they wait for.
 change(Snapshot, #ledger{held = [_ | _] = Held} = Ledger) ->
     Changed = change(Snapshot, Ledger#ledger{held = []}),
     save_posts(apply_held(Changed#ledger{held = Held}));
@@ -272,6 +300,7 @@ change(Snapshot, #ledger{staged = {Table}} = Ledger) ->
         {Edits, _} when map_size(Edits) =:= 0 -> Changed;
         Committed -> edit(Committed, Changed)
     end;
+%% A read causes no write, unless its reply may show what activate/2 has changed.
 change(unchanged, Ledger) ->
     save_activation(Ledger);
 change(Snapshot, #ledger{changes = Changes} = Ledger) ->
@@ -287,25 +316,28 @@ remember(#call{key = {id, Key}, keep = Keep}, Result, #ledger{requests = Request
 answer(From, Result, #ledger{open = Open} = Ledger) ->
     case Open of
         #{From := Call} -> answer(From, Call, Result, Ledger);
-        #{} -> release({From, plain, Result}, Ledger)
+        #{} -> release(#reply{to = From, key = plain, result = Result}, Ledger)
     end.
 
-answer(From, Call, {ok, done}, #ledger{job = {From, Reply}} = Ledger) ->
+answer(From, Call, {ok, done}, #ledger{job = #job{from = From, reply = Reply}} = Ledger) ->
     answer(From, Call, {ok, Reply}, Ledger#ledger{job = none});
 answer(From, #call{key = Key, ack = later, retries = []} = Call, {ok, _} = Result, Ledger) ->
-    release({From, Key, {ack_later, Result}}, conclude(Call, Result, close(From, Call, Ledger)));
+    Reply = #reply{to = From, key = Key, result = Result, acks_later = true},
+    release(Reply, conclude(Call, Result, close(From, Call, Ledger)));
 answer(From, #call{key = Key, retries = Retries} = Call, Result, Ledger) ->
-    lists:foldl(fun(Caller, Acc) -> release({Caller, Key, Result}, Acc) end,
-                conclude(Call, Result, close(From, Call, Ledger)), [From | Retries]).
+    Release = fun(To, Acc) -> release(#reply{to = To, key = Key, result = Result}, Acc) end,
+    lists:foldl(Release, conclude(Call, Result, close(From, Call, Ledger)), [From | Retries]).
 
 %% A request during which nothing has changed may run again, so it needs no entry. But one that has
 %% failed may have undone its inner calls, whose saved replies would mislead a second attempt.
 conclude(#call{has_inner_calls = true} = Call, {failed, _} = Result, Ledger) ->
     save_result(Call, Result, Ledger);
+%% The failure is remembered in memory, so that a retry does not crash the handler again.
 conclude(#call{key = {id, Key}, since = Since}, {failed, _} = Result, Ledger)
   when is_reference(Key), Since =:= queued orelse Since =:= Ledger#ledger.changes ->
     Requests = supervisorring_requests:forget(Key, Ledger#ledger.requests),
     Ledger#ledger{requests = supervisorring_requests:add_failure(Key, Result, Requests)};
+%% The call cannot be repeated, or its handler has not run.
 conclude(#call{key = Key, since = Since}, _Result, Ledger) when Key =:= plain; Since =:= queued ->
     Ledger;
 conclude(#call{since = Since, must_save = MustSave} = Call, {Tag, _} = Result, Ledger)
@@ -322,6 +354,7 @@ save_result(#call{digest = Digest, keep = Keep} = Call, Result, Ledger) ->
     Requests = supervisorring_digests:add(Digest, Keep, Ledger#ledger.requests),
     remember(Call, Result, apply_held(Ledger#ledger{unsaved = change, requests = Requests})).
 
+%% Even the reply of a read may show an earlier change, so it waits for that change's write.
 release(Reply, #ledger{unsaved = change, waiting = Waiting} = Ledger) ->
     Ledger#ledger{waiting = [Reply | Waiting]};
 release(Reply, #ledger{writing = Replies} = Ledger) when is_list(Replies) ->
@@ -330,20 +363,18 @@ release(Reply, Ledger) ->
     send(Reply, Ledger),
     Ledger.
 
-send({From, {id, _}, late}, _Ledger) ->
+send(#reply{to = From, key = {id, _}, result = late}, _Ledger) ->
     supervisorring_remote:reply(From, {'$served', late, {failed, timeout}});
-send({From, {id, Key}, {ack_later, Result}}, Ledger) ->
+send(#reply{to = From, key = {id, Key}, result = Result, acks_later = AcksLater}, Ledger) ->
     Holder = case holder(Key, Result, Ledger) of
-                 Pid when is_pid(Pid) -> {later, Pid, supervisorring_places};
+                 Pid when is_pid(Pid), AcksLater -> {later, Pid, supervisorring_places};
                  Other -> Other
              end,
     supervisorring_remote:reply(From, {'$served', Holder, Result});
-send({From, {id, Key}, Result}, Ledger) ->
-    Holder = holder(Key, Result, Ledger),
-    supervisorring_remote:reply(From, {'$served', Holder, Result});
-send({From, plain, {ok, Reply}}, _Ledger) ->
+send(#reply{to = From, key = plain, result = {ok, Reply}}, _Ledger) ->
     gen_server:reply(From, Reply);
-send({{Caller, Tag}, plain, {failed, Reason}}, _Ledger) ->
+%% gen_server:call/3 exits with the reason of its monitor, although this server goes on.
+send(#reply{to = {Caller, Tag}, key = plain, result = {failed, Reason}}, _Ledger) ->
     {To, Monitor} = case Tag of [alias | Alias] -> {Alias, Alias}; _ -> {Caller, Tag} end,
     To ! {'DOWN', Monitor, process, self(), Reason},
     ok.
@@ -366,10 +397,11 @@ holder(Key, _Result, #ledger{requests = Requests, inner = Inner}) ->
 -spec post(?TABLE:post(), time(), ledger()) -> {ok | full | no_handler, ledger()}.
 post({postpone, Ms}, _Now, #ledger{job = Job} = Ledger) ->
     case {Job, ?TABLE:postpone(staged(Ledger))} of
-        {{From, _}, {ok, Table}} ->
-            {ok, Ledger#ledger{staged = {Table}, job = {From, {postponed, Ms}}}};
+        {#job{}, {ok, Table}} ->
+            {ok, Ledger#ledger{staged = {Table}, job = Job#job{reply = {postponed, Ms}}}};
         _ -> {no_handler, Ledger}
     end;
+%% The posts of the activation come first, so that a handler can cancel or replace their timers.
 post(Post, Now, #ledger{held = [_ | _] = Held} = Ledger) ->
     post(Post, Now, Ledger#ledger{staged = {?TABLE:activate(Held, staged(Ledger))}, held = staged});
 post(Post, Now, Ledger) ->
@@ -387,15 +419,21 @@ hold(Posts, Now, #ledger{held = Held} = Ledger) when is_list(Held) ->
     Ledger#ledger{held = Held ++ [{Post, Now} || Post <- Posts]}.
 
 %% Like a change by activate/2, they cause no write before the first step.
-apply_held(#ledger{held = Held, unsaved = Unsaved} = Ledger) ->
-    case Held =/= [] andalso has_state(Ledger) andalso
-        ?TABLE:commit(?TABLE:activate(Held, Ledger#ledger.messages)) of
-        false -> Ledger;
-        {Edits, _} when map_size(Edits) =:= 0 -> Ledger#ledger{held = []};
-        Committed ->
-            Next = case Unsaved of nothing -> activation; _ -> Unsaved end,
-            (edit(Committed, Ledger))#ledger{held = [], unsaved = Next}
+apply_held(#ledger{held = []} = Ledger) ->
+    Ledger;
+apply_held(#ledger{held = Held, messages = Messages} = Ledger) ->
+    case has_state(Ledger) of
+        true ->
+            edit_lazily(?TABLE:commit(?TABLE:activate(Held, Messages)), Ledger#ledger{held = []});
+        false ->
+            Ledger
     end.
+
+edit_lazily({Edits, _Table}, Ledger) when map_size(Edits) =:= 0 ->
+    Ledger;
+edit_lazily(Committed, #ledger{unsaved = Unsaved} = Ledger) ->
+    Next = case Unsaved of nothing -> activation; _ -> Unsaved end,
+    (edit(Committed, Ledger))#ledger{unsaved = Next}.
 
 save_posts(#ledger{unsaved = activation, message_edits = Next} = Ledger) when map_size(Next) > 0 ->
     Ledger#ledger{unsaved = change};
@@ -414,16 +452,17 @@ serve_dispatcher(From, Request, Now, #ledger{messages = Messages} = Before) ->
     Ledger = save_posts(Before),
     try ?TABLE:serve(Request, Now, Messages) of
         {reply, Reply} -> {[], answer(From, {ok, Reply}, Ledger)};
-        {done, [], Table} when element(2, Request) =:= delivered ->
+        {done, [], Table} when Request#'$messages'.guard =:= delivered ->
             {{erased, next_write(Ledger)},
              answer(From, {ok, done}, erase_later(?TABLE:commit(Table), Ledger))};
         {done, [], Table} ->
             {[], answer(From, {ok, done}, apply_held(edit(?TABLE:commit(Table), Ledger)))};
-        {done, Job, Table} -> {Job, Ledger#ledger{staged = {Table}, job = {From, done}}}
+        {done, Job, Table} -> {Job, Ledger#ledger{staged = {Table}, job = #job{from = From}}}
     catch
         error:Malformed -> {[], answer(From, {failed, Malformed}, Ledger)}
     end.
 
+%% A lost erasure only has its message offered again, so it is not worth a write of its own.
 erase_later({Edits, Table}, #ledger{message_edits = Next} = Ledger) ->
     Ledger#ledger{messages = Table, message_edits = maps:merge(Next, Edits),
                   erasing_write = next_write(Ledger)}.
@@ -435,12 +474,14 @@ save_erasures(all, Ledger) ->
 save_erasures(Write, #ledger{message_edits = Edits} = Ledger) ->
     case next_write(Ledger) of
         Write when map_size(Edits) > 0 -> Ledger#ledger{unsaved = change};
+        %% The reminder for an earlier write must not cut the wait for this one short.
         _ -> Ledger
     end.
 
 next_write(#ledger{writes_done = Done, writing = none}) -> Done + 1;
 next_write(#ledger{writes_done = Done}) -> Done + 2.
 
+%% The mark of a blank server only stood for a record without a state, which has rows now.
 edit({Edits, Table}, #ledger{message_edits = Next, changes = Changes} = Ledger) ->
     Ledger#ledger{messages = Table, message_edits = maps:merge(Next, Edits),
                   changes = Changes + 1, unsaved = change,
@@ -455,15 +496,19 @@ add_edit(_Name, Row, {Erase, Put}) -> {Erase, [Row | Put]}.
 -spec take_write(Clock :: fun(() -> time()), ledger()) ->
           none | {Record :: erlang:iovec(), supervisorring_checkpoint:edits(), ledger()}.
 take_write(Clock, #ledger{unsaved = change, writing = none, requests = Before} = Ledger) ->
+    %% The version byte of the external format belongs only before the whole record.
     {Version, [<<131, First/binary>> | Rest]} = Ledger#ledger.snapshot,
     State = [First | Rest],
+
     Room = ?MAX_RECORD_BYTES - iolist_size(State),
     Marks = case Ledger#ledger.is_deleted of true -> #{?DELETED => {0, {ok, []}}}; false -> #{} end,
     {Tail, Edits, Requests} = supervisorring_requests:take_write(Clock(), Room, Marks, Before),
     More = Ledger#ledger.message_edits,
+
     {[head(Version) | State] ++ [Tail], maps:fold(fun add_edit/3, Edits, More),
      Ledger#ledger{unsaved = nothing, requests = Requests, waiting = [], is_stored = true,
                    writing = Ledger#ledger.waiting, message_edits = #{}}};
+%% One write is open at a time, which is what batches the steps.
 take_write(_Clock, #ledger{}) ->
     none.
 
@@ -485,14 +530,19 @@ head(Version) ->
 %% After an error the server has to end. Its callers repeat their requests at the next instance,
 %% unless the store has refused this very record.
 -spec written(ok | {error, term()}, ledger()) -> {ok, ledger()} | {not_saved, term()}.
-written(ok, #ledger{writing = Replies} = Ledger) ->
-    [send(Reply, Ledger) || Reply <- lists:reverse(Replies)],
+written(ok, #ledger{writing = Replies, writes_done = Done} = Ledger) ->
+    lists:foreach(fun(Reply) -> send(Reply, Ledger) end, lists:reverse(Replies)),
+
+    %% Nobody acknowledges a keyed request. Once it is saved, its handler cannot run again and ask
+    %% for the replies of its inner calls.
+    Keyed = [Key || #reply{key = {id, {key, _} = Key}} <- Replies],
     {ok, lists:foldl(fun(Key, Acc) -> release_inner(Key, replies, Acc) end,
-                     Ledger#ledger{writing = none, writes_done = Ledger#ledger.writes_done + 1},
-                     [Key || {_, {id, {key, _} = Key}, _} <- Replies])};
-written({error, Why}, #ledger{writing = Replies} = Ledger) ->
-    [send({From, Key, {failed, {not_saved, Why}}}, Ledger)
-     || is_binary(Why), {From, {id, _} = Key, _} <- Replies],
+                     Ledger#ledger{writing = none, writes_done = Done + 1}, Keyed)};
+written({error, Refusal}, #ledger{writing = Replies} = Ledger) when is_binary(Refusal) ->
+    [send(#reply{to = From, key = Key, result = {failed, {not_saved, Refusal}}}, Ledger)
+     || #reply{to = From, key = {id, _} = Key} <- Replies],
+    {not_saved, Refusal};
+written({error, Why}, _Ledger) ->
     {not_saved, Why}.
 
 %% Returns the kind of rows that is closest to its limit.
@@ -505,8 +555,8 @@ writes_done(#ledger{writes_done = Done}) -> Done.
 
 %% Returns what writes_done/1 will be once all steps so far are saved.
 -spec writes_needed(ledger()) -> non_neg_integer().
-writes_needed(#ledger{writes_done = Done, writing = Writing, unsaved = Unsaved}) ->
-    Done + length([open || Writing =/= none] ++ [next || Unsaved =/= nothing]).
+writes_needed(#ledger{unsaved = nothing} = Ledger) -> next_write(Ledger) - 1;
+writes_needed(Ledger) -> next_write(Ledger).
 
 -spec is_blank(ledger()) -> boolean().
 is_blank(#ledger{is_deleted = IsDeleted, is_blank = IsBlank}) -> IsDeleted andalso IsBlank.

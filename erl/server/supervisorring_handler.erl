@@ -1,4 +1,4 @@
-%% The process that runs the callbacks of a server on demand, one job of supervisorring_server at a
+%% The process that runs the callbacks of a server on demand, one job of supervisorring_front at a
 %% time. It dies with a bad request, and the server starts another one.
 %%
 %% What others send to this process takes its turn in the server's queue. Requests are passed on,

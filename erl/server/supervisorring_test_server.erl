@@ -84,7 +84,7 @@ timers(Pid) ->
 advance(Pid, Ms) when is_integer(Ms), Ms >= 0 ->
     Table = supervisorring_test_store:table(Pid),
     await_writes(Pid),
-    Pid ! {supervisorring_server, held_posts},
+    Pid ! {supervisorring_reminder, held_posts},
     fire_until(clock(Table) + Ms, Pid, Table).
 
 fire_until(Until, Pid, Table) ->

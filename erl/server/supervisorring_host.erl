@@ -1,0 +1,71 @@
+%% What a server on demand runs on: its store, its supervisor and the clock of its timers. They are
+%% those of the ring, or the stand-ins of a test.
+-module(supervisorring_host).
+
+-export([ring/1, test/3, child/1, callers/1]).
+-export([restore/2, begin_commit/3, commit_result/2, is_candidate/1, notify/3, timer_ms/1]).
+
+-record(ring, {child :: supervisorring:child_name()}).
+-record(test, {child :: supervisorring:child_name(), table :: ets:table(), callers :: [pid()]}).
+-opaque host() :: #ring{} | #test{}.
+-export_type([host/0]).
+
+-spec ring(supervisorring:child_name()) -> host().
+ring(Child) -> #ring{child = Child}.
+
+-spec test(supervisorring:child_name(), ets:table(), Callers :: [pid()]) -> host().
+test(Child, Table, Callers) -> #test{child = Child, table = Table, callers = Callers}.
+
+-spec child(host()) -> supervisorring:child_name().
+child(#ring{child = Child}) -> Child;
+child(#test{child = Child}) -> Child.
+
+%% Returns the processes for which every callback works.
+-spec callers(host()) -> [pid()].
+callers(#ring{}) -> [];
+callers(#test{callers = Callers}) -> Callers.
+
+%% The error is an outage of the store. Damage, which a binary describes, is an exit.
+-spec restore(module(), host()) ->
+          {ok, [] | {Record :: binary(), [supervisorring_checkpoint:side_row()]}} | {error, term()}.
+restore(_Module, #ring{}) ->
+    try {ok, supervisorring_checkpoint:restore([])}
+    catch exit:Why when not is_binary(Why) -> {error, Why}
+    end;
+restore(Module, #test{table = Table}) ->
+    {ok, supervisorring_test_server:restore(Table, Module)}.
+
+%% Pass the message that answers the request to commit_result/2.
+-spec begin_commit(supervisorring_checkpoint:save(), supervisorring_checkpoint:edits(), host()) ->
+          {Request :: reference(), Generation :: term()}.
+begin_commit(Save, Edits, #ring{}) ->
+    supervisorring_checkpoint:begin_commit(Save, Edits);
+begin_commit(Save, Edits, #test{table = Table}) ->
+    {supervisorring_test_server:commit(Table, Save, Edits), test}.
+
+-spec commit_result(Message :: tuple(), Generation :: term()) ->
+          supervisorring_checkpoint:commit_result().
+commit_result({_Request, Result}, test) -> Result;
+commit_result(Answer, Generation) -> supervisorring_checkpoint:commit_result(Answer, Generation).
+
+%% Tells whether the calling server is the new instance of a handoff, which cannot write yet.
+-spec is_candidate(host()) -> boolean().
+is_candidate(#ring{}) ->
+    case supervisorring_identity:own_child() of
+        {_Sup, _Id, _Candidate} -> true;
+        _ -> false
+    end;
+is_candidate(#test{}) ->
+    false.
+
+%% Sends a message to the supervisor.
+-spec notify(server_load | passivate | activate_after, Value :: term(), host()) -> ok.
+notify(Tag, Value, #ring{child = {Sup, Id}}) ->
+    {Sup, node()} ! {Tag, Id, Value},
+    ok;
+notify(_Tag, _Value, #test{}) ->
+    ok.
+
+-spec timer_ms(host()) -> supervisorring_requests:time().
+timer_ms(#ring{}) -> supervisorring_time:now_ms();
+timer_ms(#test{table = Table}) -> supervisorring_test_server:now_ms(Table).

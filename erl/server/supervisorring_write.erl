@@ -1,0 +1,83 @@
+%% The one open write of a server on demand. It takes a record from the ledger to the store, sends
+%% it again in another form if the store asks for that, and measures how long it takes.
+-module(supervisorring_write).
+
+-export([new/0, request/1, mean_us/1, start/4, answered/4]).
+
+-type host() :: supervisorring_host:host().
+-type ledger() :: supervisorring_ledger:ledger().
+
+-record(sent, {request :: reference(),
+               generation :: term(),
+               save :: supervisorring_checkpoint:save(),
+               edits :: supervisorring_checkpoint:edits()}).
+
+-record(write, {sent = none :: none | #sent{},
+                began_us = 0 :: integer(),
+                bytes = 0 :: non_neg_integer(),
+                splicer = supervisorring_splicer:new() :: supervisorring_splicer:splicer(),
+                mean_us = 0 :: integer()}).
+-opaque write() :: #write{}.
+-export_type([write/0]).
+
+-spec new() -> write().
+new() -> #write{}.
+
+%% The store's answer is {Request, _}, or the 'DOWN' of that monitor.
+-spec request(write()) -> none | reference().
+request(#write{sent = none}) -> none;
+request(#write{sent = #sent{request = Request}}) -> Request.
+
+%% Returns a moving average of the time that a write takes.
+-spec mean_us(write()) -> integer().
+mean_us(#write{mean_us = Mean}) -> Mean.
+
+%% REQUIRES: no write is open.
+-spec start(Record :: erlang:iovec(), supervisorring_checkpoint:edits(), host(), write()) ->
+          write().
+start(Record, Edits, Host, #write{splicer = Before} = Write) ->
+    {Save, Splicer} = supervisorring_splicer:save(Record, Before),
+    Begun = Write#write{splicer = Splicer, began_us = now_us(), bytes = iolist_size(Record)},
+    send(Save, Edits, Host, Begun).
+
+send(Save, Edits, Host, Write) ->
+    {Request, Generation} = supervisorring_host:begin_commit(Save, Edits, Host),
+    Write#write{sent = #sent{request = Request, generation = Generation, save = Save,
+                             edits = Edits}}.
+
+%% Takes the store's answer. After `not_saved', the server has to end.
+-spec answered(Answer :: tuple(), ledger(), host(), write()) ->
+          {saved | open, ledger(), write()} | {not_saved, Why :: term()}.
+answered(Answer, Ledger, Host, #write{sent = Sent, splicer = Before} = Write) ->
+    #sent{generation = Generation, save = Save, edits = Edits} = Sent,
+    Outcome = supervisorring_host:commit_result(Answer, Generation),
+    case supervisorring_splicer:written(Outcome, Before) of
+        {again, Whole} ->
+            {open, Ledger, send(Whole, Edits, Host, Write)};
+        %% Only the store knows what fits, and a reply that does not must not fail its call.
+        {{error, Refusal}, _} when is_binary(Refusal) ->
+            case supervisorring_ledger:without_largest(Edits, Ledger) of
+                {Smaller, Lighter} -> {open, Lighter, send(Save, Smaller, Host, Write)};
+                none -> finish({error, Refusal}, Ledger, Host, Write)
+            end;
+        {Result, Splicer} ->
+            finish(Result, Ledger, Host, Write#write{splicer = Splicer})
+    end.
+
+finish(Result, Before, Host, #write{began_us = Began, bytes = Bytes, mean_us = Mean} = Write) ->
+    Child = supervisorring_host:child(Host),
+    case supervisorring_ledger:written(Result, Before) of
+        {ok, Ledger} ->
+            Took = now_us() - Began,
+            Measured = #{duration_us => Took, bytes => Bytes,
+                         open_calls => supervisorring_ledger:open_calls(Ledger)},
+            supervisorring_emitter:server(save, Measured, Child),
+            {saved, Ledger, Write#write{sent = none, mean_us = Mean + (Took - Mean) div 4}};
+        {not_saved, Refusal} when is_binary(Refusal) ->
+            logger:error("supervisorring: server ~tP: not saved: ~ts", [Child, 12, Refusal]),
+            {not_saved, Refusal};
+        {not_saved, Outage} ->
+            {not_saved, Outage}
+    end.
+
+now_us() -> erlang:monotonic_time(microsecond).

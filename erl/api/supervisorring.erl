@@ -238,16 +238,21 @@ cast(Sup, Id, Request) -> cast(Sup, Id, Request, []).
 %% does. One caller's casts and calls to the child keep their order.
 -spec cast(sup(), id(), Request :: term(), [{wait, boolean()}]) -> ok.
 cast(Sup, Id, Request, Options) ->
+    Cast = case supervisorring_typed:without_blanks(Options) of
+               [{wait, false}] -> fun supervisorring_call:cast_async/3;
+               Waits when Waits =:= []; Waits =:= [{wait, true}] -> fun supervisorring_call:cast/3;
+               Bad -> error({supervisorring, {bad_option, Bad}, {expected, "wait: true or false"}})
+           end,
+    note_callers({Sup, Id}, {'$gen_cast', Request}),
+    Cast(Sup, Id, Request).
+
+note_callers({Sup, _Id} = Name, {'$gen_cast', Request}) ->
     case supervisorring_on_demand:may_be(Sup) of
-        true -> supervisorring_callers:leave({Sup, Id});
+        true -> supervisorring_callers:note_cast(Name, Request);
         false -> ok
-    end,
-    case supervisorring_typed:without_blanks(Options) of
-        [{wait, false}] -> supervisorring_call:cast_async(Sup, Id, Request);
-        Waits when Waits =:= []; Waits =:= [{wait, true}] ->
-            supervisorring_call:cast(Sup, Id, Request);
-        Bad -> error({supervisorring, {bad_option, Bad}, {expected, "wait: true or false"}})
-    end.
+    end;
+note_callers(_Name, _Message) ->
+    ok.
 
 %% @doc Folds over the values that a C++ child streams in answer to the request.
 -spec fold(sup(), id(), Request :: atom() | tuple(), fun((Value :: term(), Acc) -> Acc), Acc) ->
@@ -540,7 +545,9 @@ unregister_name({_Sup, _Id}) ->
 
 %% @doc Sends a message to a running child; exits with badarg where there is none.
 -spec send(child_name(), Message) -> pid() | no_return() when Message :: term().
-send({_Sup, _Id} = Name, Message) -> supervisorring_call:send(Name, Message);
+send({_Sup, _Id} = Name, Message) ->
+    note_callers(Name, Message),
+    supervisorring_call:send(Name, Message);
 send(Other, _Message) -> supervisorring_hints:bad_name(Other).
 
 ask(Function, Args) -> supervisorring_lookup:ask(Function, Args).

@@ -231,12 +231,13 @@ search(Request) -> supervisorring_last_calls:searching(fun() -> find(Request) en
 
 find(#request{sup = Sup} = Request) ->
     case supervisorring_on_demand:is(Sup, left(Request)) of
-        true -> find_on_demand(Request);
+        true ->
+            Find = fun() -> find_on_demand(Request) end,
+            supervisorring_callers:while_activating({Sup, Request#request.id}, Find);
         false -> find_at_owner(Request)
     end.
 
-find_on_demand(#request{sup = Sup, id = Id, what = {How, _}} = Before) ->
-    supervisorring_callers:leave({Sup, Id}),
+find_on_demand(#request{what = {How, _}} = Before) ->
     Request = Before#request{guess = over},
     case owner_of_server(Before) of
         {Age, Owner} when How =:= call -> call_at_owner(Owner, Age, Request);

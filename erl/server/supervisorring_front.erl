@@ -5,7 +5,7 @@
 -include("../supervisorring.hrl").
 -include("supervisorring_requests.hrl").
 
--export([start_link/3, init/4, loop/1]).
+-export([start_link/4, init/5, loop/1]).
 -export([system_continue/3, system_terminate/4, system_get_state/1, system_replace_state/2,
          system_code_change/4, format_status/2]).
 
@@ -15,7 +15,7 @@
 -record(call, {from :: from(), request :: term(), deadline = none :: none | integer()}).
 
 %% An `own' message was sent to that handler, and is void once it has died.
--type item() :: #call{} | {cast | info, term()}
+-type item() :: #call{} | {cast, Request :: term(), Callers :: [pid()]} | {info, term()}
               | {own, Handler :: pid(), Number :: non_neg_integer()}.
 -type closing() :: passivate | {system, from(), term()} | {stop | abort, Reason :: term()}.
 -type phase() :: idle | activating | deleting | {stopping, Reason :: term()}
@@ -32,6 +32,7 @@
                  %% These tell what to do and to log if the handler ends.
                  item = none :: none | item(),
                  job = {other, activation} :: supervisorring_handler:job() | {other, term()},
+                 callers :: [term()], % for whom the job runs
                  ending = none :: none | supervisorring_handler:ending(),
                  metadata = #{} :: logger:metadata(),
                  effects = supervisorring_effects:new() :: supervisorring_effects:effects(),
@@ -66,13 +67,15 @@
 %% ServerLedger::kErasuresWait is the same.
 -define(ERASURES_WAIT_MS, 500).
 
--spec start_link(module(), PassivateAfter :: timeout(), supervisorring_host:host()) ->
-          {ok, pid()} | {error, term()}.
-start_link(Module, PassivateAfter, Host) ->
-    proc_lib:start_link(?MODULE, init, [self(), Module, PassivateAfter, Host]).
+%% The activation works for the callers.
+-spec start_link(module(), PassivateAfter :: timeout(), supervisorring_host:host(),
+                 Callers :: [pid()]) -> {ok, pid()} | {error, term()}.
+start_link(Module, PassivateAfter, Host, Callers) ->
+    proc_lib:start_link(?MODULE, init, [self(), Module, PassivateAfter, Host, Callers]).
 
--spec init(Parent :: pid(), module(), timeout(), supervisorring_host:host()) -> no_return().
-init(Parent, Module, PassivateAfter, Host) ->
+-spec init(Parent :: pid(), module(), timeout(), supervisorring_host:host(), Callers :: [pid()]) ->
+          no_return().
+init(Parent, Module, PassivateAfter, Host, Callers) ->
     %% A handoff recognizes a server by this, and tools show the behaviour that users know.
     put('$initial_call', {supervisorring_server, init, 1}),
     Began = now_us(),
@@ -81,11 +84,11 @@ init(Parent, Module, PassivateAfter, Host) ->
     process_flag(trap_exit, true),
     _ = process_flag(min_heap_size, ?CALL_HEAP_WORDS),
     Child = supervisorring_host:child(Host),
-    Handler = ?HANDLER:start_link(Module, Child, Start, supervisorring_host:callers(Host)),
+    Handler = ?HANDLER:start_link(Module, Host, Start, Callers),
     Idleness = supervisorring_idleness:new(Module, PassivateAfter),
     Server = await_activation(#server{module = Module, child = Child, parent = Parent, host = Host,
                                       handler = Handler, ledger = Ledger, alias = alias(),
-                                      idleness = Idleness}),
+                                      idleness = Idleness, callers = Callers}),
 
     proc_lib:init_ack({ok, self()}),
     supervisorring_emitter:server(activation, #{duration_us => now_us() - Began}, Child),
@@ -167,7 +170,7 @@ advance(Before) ->
         {idle, true} when Closing =/= none -> close(Closing, Server#server{closing = none});
         {{stopping, Reason}, true} ->
             {Due, Rest} = take_effects(Server),
-            _ = ?HANDLER:stop(Server#server.handler, Reason, Due),
+            _ = ?HANDLER:stop(Server#server.handler, Reason, Due, Server#server.callers),
             loop(Rest#server{phase = {request, none, now_us()}});
         _ -> loop(Server)
     end.
@@ -213,7 +216,8 @@ take({'$gen_cast', '$passivate'}, #server{was_replaced = true} = Server) ->
     Ledger = supervisorring_ledger:save_activation(Server#server.ledger),
     Server#server{closing = passivate, ledger = Ledger};
 take({'$gen_cast', '$passivate'}, Server) -> Server#server{closing = passivate};
-take({'$gen_cast', Request}, Server) -> enqueue({cast, Request}, Server);
+take({'$gen_cast', Request}, #server{child = Child} = Server) ->
+    enqueue({cast, Request, supervisorring_callers:take_cast(Child, Request)}, Server);
 take({system, _, _} = System, Server) -> Server#server{closing = System};
 take({?REMINDER, Reminder}, Server) -> reminded(Reminder, Server);
 take({?HANDLER, _Dead, _Event}, Server) -> Server;
@@ -266,7 +270,7 @@ dispatch(#server{phase = idle, closing = {stop, _}} = Server) ->
 dispatch(#server{phase = idle} = Server) ->
     case take_effects(Server) of
         {[], _} -> dequeue(Server);
-        {Due, Rest} -> run(other, none, {effects, Due}, Rest)
+        {Due, Rest} -> run(other, none, {effects, Due}, [], Rest)
     end;
 dispatch(Server) ->
     Server.
@@ -294,12 +298,12 @@ start(#call{from = From, request = Request, deadline = Deadline}, Server) ->
             serve_dispatcher(From, Request#'$request'.request, Server);
         false -> serve(From, Request, Server)
     end;
-start({cast, _} = Job, Server) ->
+start({cast, Request, Callers}, Server) ->
     _ = [put(?CASTS_KEY, {Child, Queued - 1}) || {Child, Queued} <- [get(?CASTS_KEY)]],
-    run(request, none, Job, Server);
-start({info, _} = Job, Server) -> run(other, none, Job, Server);
+    run(request, none, {cast, Request}, Callers, Server);
+start({info, _} = Job, Server) -> run(other, none, Job, [], Server);
 start({own, Pid, Number}, #server{handler = Pid} = Server) ->
-    run(other, none, {message, Number}, Server);
+    run(other, none, {message, Number}, [], Server);
 start({own, _Dead, _Number}, Server) -> Server.
 
 %% The caller repeats a call that is turned back, and then waits at the gate.
@@ -310,7 +314,8 @@ serve(From, #'$request'{} = Request, #server{handoff = {pauses_by, Us}} = Server
         false -> serve(From, Request, Server#server{handoff = none})
     end;
 serve({Caller, _} = From, Request, #server{alias = Alias} = Server) ->
-    run(request, From, {call, {Caller, [[alias | Alias] | From]}, Request}, Server).
+    Job = {call, {Caller, [[alias | Alias] | From]}, Request},
+    run(request, From, Job, [Caller | supervisorring_server_call:callers(Request)], Server).
 
 %% Only a request that runs a handler counts as a use.
 serve_dispatcher(From, Request, #server{ledger = Before} = Server) ->
@@ -323,13 +328,13 @@ serve_dispatcher(From, Request, #server{ledger = Before} = Server) ->
             supervisorring_idleness:watch_deletion(Ledger),
             Server#server{ledger = Ledger};
         {Job, Ledger} ->
-            run(request, From, {saved, Job}, Server#server{ledger = Ledger})
+            run(request, From, {saved, Job}, [], Server#server{ledger = Ledger})
     end.
 
-run(Kind, From, Job, #server{handler = Handler} = Server) ->
-    ?HANDLER:run(Handler, Job),
+run(Kind, From, Job, Callers, #server{handler = Handler} = Server) ->
+    ?HANDLER:run(Handler, Job, Callers),
     Now = now_us(),
-    Running = Server#server{phase = {Kind, From, Now}, job = Job},
+    Running = Server#server{phase = {Kind, From, Now}, job = Job, callers = Callers},
     case Kind of
         request -> used(Now, Running);
         other -> Running
@@ -344,7 +349,7 @@ note_use(Server) -> Server.
 event({step, _, Replies, deleted}, #server{phase = {_, From, _}} = Server) ->
     #server{handler = Handler, ledger = Ledger, held = Held} = Server,
     unlink(Handler),
-    _ = ?HANDLER:stop(Handler, {shutdown, deleted}, []),
+    _ = ?HANDLER:stop(Handler, {shutdown, deleted}, [], Server#server.callers),
     Noted = supervisorring_ledger:step(From, unchanged, Ledger),
     restart(deleting, initial,
             Server#server{ledger = supervisorring_ledger:roll_back(Noted),
@@ -407,12 +412,13 @@ proceed(continue, Server) ->
 proceed(idle, #server{phase = {request, _, Began}, handler_us = Mean, load = Load} = Server) ->
     Took = supervisorring_idleness:used_at(Server#server.idleness) - Began,
     Served = supervisorring_load:note_served(Load),
-    Server#server{phase = idle, idle_crashes = 0, handler_us = Mean + (Took - Mean) div 4,
+    Server#server{phase = idle, callers = [], idle_crashes = 0,
+                  handler_us = Mean + (Took - Mean) div 4,
                   load = supervisorring_load:note_duration(Took, Served)};
 proceed(idle, #server{phase = {other, _, Began}} = Server) ->
-    note_duration(now_us() - Began, Server#server{phase = idle});
+    note_duration(now_us() - Began, Server#server{phase = idle, callers = []});
 proceed(idle, Server) ->
-    Server#server{phase = idle};
+    Server#server{phase = idle, callers = []};
 proceed({stop, Reason}, #server{phase = {Kind, _, _}} = Server) ->
     Failed = fail_deferred(Reason, fail_current(Reason, Server)),
     case Kind =:= request andalso ?LOG:is_abnormal(Reason) of
@@ -480,11 +486,11 @@ note_crash(Reason, #server{module = Module, child = Child, job = Job} = Server) 
     ?LOG:crash_by_signal(Module, Child, Job, Reason, Server#server.metadata),
     count(crash, Server).
 
-restart(Phase, Start, #server{module = Module, child = Child, host = Host} = Server) ->
-    Callers = supervisorring_host:callers(Host),
+%% The new handler is activated for the callers whose request has ended the last one.
+restart(Phase, Start, #server{module = Module, host = Host, callers = Callers} = Server) ->
     Server#server{phase = Phase, job = {other, activation}, ending = none, metadata = #{},
                   handler_since = now_us(),
-                  handler = ?HANDLER:restart_link(Module, Child, Start, Callers)}.
+                  handler = ?HANDLER:restart_link(Module, Host, Start, Callers)}.
 
 %% Writes
 
@@ -588,7 +594,7 @@ drop_queue(#server{child = Child} = Server) ->
     supervisorring_casts:dropped(Child, queued_casts(Server) + supervisorring_casts:flush()),
     Server#server{queue = queue:new()}.
 
-queued_casts(#server{queue = Queue}) -> length([Cast || {cast, Cast} <- queue:to_list(Queue)]).
+queued_casts(#server{queue = Queue}) -> length([Cast || {cast, Cast, _} <- queue:to_list(Queue)]).
 
 -spec close(closing(), server()) -> no_return().
 close({system, From, Request}, #server{parent = Parent, debug = Debug} = Server) ->
@@ -606,7 +612,7 @@ close({stop, Reason}, Server) ->
 -spec stop(Reason :: term(), server()) -> no_return().
 stop(Reason, #server{handler = Handler, child = Child} = Server) ->
     {Due, Rest} = take_effects(Server),
-    case ?HANDLER:stop(Handler, Reason, Due) of
+    case ?HANDLER:stop(Handler, Reason, Due, Server#server.callers) of
         noproc -> report_end(Server);
         Exit ->
             report_end(case ?LOG:is_abnormal(Exit) of true -> count(crash, Rest); false -> Rest end)

@@ -7,10 +7,13 @@
 
 -include("supervisorring_requests.hrl").
 
--export([start_link/4, restart_link/4, run/2, ask/2, stop/3, traps_exits/1]).
+-export([start_link/4, restart_link/4, run/3, ask/2, stop/4, traps_exits/1]).
 -export([init/5, init_again/5, loop/2]).
 
 -type child() :: supervisorring:child_name().
+-type host() :: supervisorring_host:host().
+%% A callback has these in `$callers', so that it finds the mocks of the test that it works for.
+-type callers() :: [term()].
 -type effects() :: [supervisorring_effects:effect()].
 -type start() :: initial | {Version :: pos_integer(), Saved :: term()}.
 -type job() :: {call, From :: {pid(), term()}, Request :: term()} | {cast | info, term()}
@@ -37,7 +40,7 @@
 -record(handler, {server :: pid(),
                   module :: module(),
                   child :: child(),
-                  callers :: [pid()], % of the unit test that runs it
+                  test_callers :: callers(), % of the test that hosts it
                   %% These three are of the code that has made the state.
                   md5 = <<>> :: binary(),
                   version = 1 :: pos_integer(),
@@ -54,18 +57,18 @@
 
 %% For the server
 
--spec start_link(module(), child(), start(), Callers :: [pid()]) -> pid().
-start_link(Module, Child, Start, Callers) ->
-    proc_lib:spawn_link(?MODULE, init, [self(), Module, Child, Start, Callers]).
+-spec start_link(module(), host(), start(), callers()) -> pid().
+start_link(Module, Host, Start, Callers) ->
+    proc_lib:spawn_link(?MODULE, init, [self(), Module, Host, Start, Callers]).
 
 %% The same for a server that is active, which waits for a missing module and keeps its queue.
--spec restart_link(module(), child(), start(), Callers :: [pid()]) -> pid().
-restart_link(Module, Child, Start, Callers) ->
-    proc_lib:spawn_link(?MODULE, init_again, [self(), Module, Child, Start, Callers]).
+-spec restart_link(module(), host(), start(), callers()) -> pid().
+restart_link(Module, Host, Start, Callers) ->
+    proc_lib:spawn_link(?MODULE, init_again, [self(), Module, Host, Start, Callers]).
 
 %% These three require that the handler is idle.
--spec run(pid(), job()) -> ok.
-run(Handler, Job) -> order(Handler, {run, Job}).
+-spec run(pid(), job(), callers()) -> ok.
+run(Handler, Job, Callers) -> order(Handler, {run, Job, Callers}).
 
 %% Raises what the user's code has raised, which leaves the handler as it was.
 -spec ask(pid(), question()) -> {Answer :: term(), supervisorring_ledger:step()}.
@@ -79,10 +82,10 @@ ask(Handler, Question) ->
     end.
 
 %% Returns its exit reason when the effects and terminate/2 have run.
--spec stop(pid(), Reason :: term(), effects()) -> term().
-stop(Handler, Reason, Effects) ->
+-spec stop(pid(), Reason :: term(), effects(), callers()) -> term().
+stop(Handler, Reason, Effects, Callers) ->
     Monitor = monitor(process, Handler),
-    order(Handler, {stop, Reason, Effects}),
+    order(Handler, {stop, Reason, Effects, Callers}),
     receive {'DOWN', Monitor, _, _, Exit} -> Exit end.
 
 -spec traps_exits(pid()) -> boolean().
@@ -94,12 +97,15 @@ order(Handler, Order) ->
 
 %% Activation
 
--spec init(Server :: pid(), module(), child(), start(), Callers :: [pid()]) -> no_return().
-init(Server, Module, Child, Start, Callers) ->
+-spec init(Server :: pid(), module(), host(), start(), callers()) -> no_return().
+init(Server, Module, Host, Start, Callers) ->
     put('$initial_call', {Module, init, 1}),
+    Child = supervisorring_host:child(Host),
     supervisorring_context:open(Child, activation),
-    supervisorring_callers:adopt(supervisorring_callers:left_for(Child) ++ Callers),
-    New = #handler{server = Server, module = Module, child = Child, callers = Callers},
+    New = #handler{server = Server, module = Module, child = Child,
+                   test_callers = supervisorring_host:callers(Host)},
+    work_for(Callers, New),
+
     try activate(Start, with_code(New)) of
         {Action, Event, Handler} -> go_on(Action, Event, Handler);
         refused -> finish(refused, {bad_state, {version, element(1, Start)}}, New)
@@ -109,10 +115,10 @@ init(Server, Module, Child, Start, Callers) ->
             finish(failed, exit_reason({Class, Reason, Stack}), New)
     end.
 
--spec init_again(Server :: pid(), module(), child(), start(), Callers :: [pid()]) -> no_return().
-init_again(Server, Module, Child, Start, Callers) ->
+-spec init_again(Server :: pid(), module(), host(), start(), callers()) -> no_return().
+init_again(Server, Module, Host, Start, Callers) ->
     supervisorring_code:await(Module),
-    init(Server, Module, Child, Start, Callers).
+    init(Server, Module, Host, Start, Callers).
 
 with_code(#handler{module = Module} = Handler) ->
     Md5 = Module:module_info(md5),
@@ -224,16 +230,15 @@ wait(hibernate, Left, Timeout, Handler) ->
     wait(Left, Left, Timeout, Handler);
 wait(Ms, Left, Timeout, #handler{module = Module, child = Child} = Handler) ->
     receive
-        {?MODULE, {run, {message, Number}}} ->
-            case supervisorring_mailbox:take(Number, Handler#handler.mailbox) of
-                {Message, Rest} -> handle({info, Message}, Handler#handler{mailbox = Rest});
-                received -> skip(Handler)
-            end;
-        {?MODULE, {run, {effects, Effects}}} -> run_effects(Effects, Handler), skip(Handler);
-        {?MODULE, {run, Job}} -> handle(Job, Handler);
-        {?MODULE, {ask, Alias, Question}} -> loop(Timeout, answer(Alias, Question, Handler));
-        {?MODULE, {stop, Reason, Effects}} ->
+        {?MODULE, {run, Job, Callers}} ->
+            work_for(Callers, Handler),
+            run_job(Job, Handler);
+        {?MODULE, {ask, Alias, Question}} ->
+            work_for([], Handler),
+            loop(Timeout, answer(Alias, Question, Handler));
+        {?MODULE, {stop, Reason, Effects, Callers}} ->
             run_effects(Effects, Handler),
+            work_for(Callers, Handler),
             terminate({stop, Reason, []}, Handler#handler.stopped_by, expose(Handler));
         Message ->
             supervisorring_server_log:unsaved_timer(Module, Child, Message),
@@ -246,6 +251,20 @@ wait(Ms, Left, Timeout, #handler{module = Module, child = Child} = Handler) ->
             _ -> wait(supervisorring_hibernation:further_wait(Ms), Left - Ms, Timeout, Handler)
         end
     end.
+
+work_for(Callers, #handler{test_callers = OfTest}) ->
+    supervisorring_callers:adopt(Callers ++ (OfTest -- Callers)).
+
+run_job({message, Number}, #handler{mailbox = Mailbox} = Handler) ->
+    case supervisorring_mailbox:take(Number, Mailbox) of
+        {Message, Rest} -> handle({info, Message}, Handler#handler{mailbox = Rest});
+        received -> skip(Handler)
+    end;
+run_job({effects, Effects}, Handler) ->
+    run_effects(Effects, Handler),
+    skip(Handler);
+run_job(Job, Handler) ->
+    handle(Job, Handler).
 
 skip(#handler{timeout = Timeout} = Handler) ->
     report(skipped, Handler),
@@ -298,7 +317,7 @@ callback(Job, Handler) ->
         Class:Reason:Stack -> terminate({Class, Reason, Stack}, Job, Handler)
     end.
 
-invoke({call, {Caller, _} = From, Message}, #handler{child = Child} = Handler) ->
+invoke({call, From, Message}, #handler{child = Child} = Handler) ->
     {Blocked, Call} = supervisorring_server_call:unwrap(Message),
     {Id, Request} =
         case Call of
@@ -306,11 +325,9 @@ invoke({call, {Caller, _} = From, Message}, #handler{child = Child} = Handler) -
             _ -> {none, Call}
         end,
     supervisorring_context:open_call(Child, Id, Blocked),
-    work_for([Caller | supervisorring_server_call:callers(Message)], Handler),
     span(handle_call, [Request, From], Handler);
 invoke({cast, Request}, #handler{child = Child} = Handler) ->
     supervisorring_context:open(Child, message),
-    work_for(supervisorring_callers:left_for(Child), Handler),
     span(handle_cast, [Request], Handler);
 invoke({info, Message}, #handler{module = Module, child = {_, Id} = Child} = Handler) ->
     supervisorring_context:open(Child, message),
@@ -330,10 +347,6 @@ invoke({saved, {Kind, Bytes}}, #handler{child = Child} = Handler) ->
     supervisorring_context:open(Child, message),
     Message = supervisorring_structs:complete(binary_to_term(Bytes)),
     span(case Kind of cast -> handle_cast; info -> handle_info end, [Message], Handler).
-
-%% Where the sender is unknown, the callback works for the last one.
-work_for([], _Handler) -> ok;
-work_for(Callers, Handler) -> supervisorring_callers:adopt(Callers ++ Handler#handler.callers).
 
 span(Function, Args, #handler{module = Module, child = {Sup, Id}, state = State}) ->
     case supervisorring_emitter:is_loaded() of

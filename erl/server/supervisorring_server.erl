@@ -113,11 +113,12 @@ after_save(Function) -> supervisorring_context:after_save(Function).
 -spec start_link(module(), id(), PassivateAfter :: timeout()) -> {ok, pid()} | {error, term()}.
 start_link(Module, Id, PassivateAfter) ->
     Child = {element(1, get(?KEEPER_KEY)), Id},
-    supervisorring_front:start_link(Module, PassivateAfter, supervisorring_host:ring(Child)).
+    supervisorring_front:start_link(Module, PassivateAfter, supervisorring_host:ring(Child),
+                                    supervisorring_callers:of_activation(Child)).
 
 %% @private
 -spec start_in_test(module(), supervisorring:child_name(), Callers :: [pid()]) ->
           {ok, pid()} | {error, term()}.
 start_in_test(Module, Child, Callers) ->
     Host = supervisorring_host:test(Child, supervisorring_test_store:table(starting), Callers),
-    supervisorring_front:start_link(Module, infinity, Host).
+    supervisorring_front:start_link(Module, infinity, Host, []).

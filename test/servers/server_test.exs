@@ -55,6 +55,8 @@ defmodule ServerTest do
 
   defp await(condition), do: Enum.find(Stream.interval(10), fn _ -> condition.() end)
 
+  defp callers, do: Process.get(:"$callers")
+
   defp occurrences(log, text), do: length(String.split(log, text)) - 1
 
   test "a reload upgrades an active server once, in its process", %{server: server} do
@@ -181,6 +183,76 @@ defmodule ServerTest do
     assert_receive [^sender], @wait
     alone = start_supervised!({Test, server: server})
     assert test in GenServer.call(alone, {:run, fn -> Process.get(:at_init) end})
+  end
+
+  # Whatever had no caller of its own ran for the last one, and so with another test's mocks.
+  test "$callers does not outlast its request", %{server: server} do
+    define(server, """
+    def handle_info({:callers, to}, state), do: {:noreply, report(to, state)}
+    def terminate(_reason, to), do: report(to, nil)
+    defp report(to, state), do: (send(to, {:callers, Process.get(:"$callers")}); state)
+    """)
+
+    supervise(server)
+    test = self()
+    report = fn state -> tap(state, fn _ -> send(test, {:callers, callers()}) end) end
+    call(server, {:set, test})
+
+    for leave_work <- [
+          fn -> Server.tell(server, 1, report) end,
+          fn -> Server.schedule(:now, {:callers, test}, after: 0) end,
+          fn -> send(self(), {:callers, test}) end,
+          fn -> GenServer.cast(self(), report) end,
+          fn -> Supervisorring.terminate_child(server, 1) end
+        ] do
+      call(server, {:run, leave_work})
+      assert_receive {:callers, []}, @wait
+    end
+  end
+
+  # Each cast ran for the last process that had cast to its server.
+  test "queued casts keep their own $callers", %{server: server} do
+    supervise(server)
+    test = self()
+    handler = call(server, {:run, &self/0})
+    Supervisorring.cast(server, 1, fn _ -> receive do: (:go -> []) end)
+    note = &[callers() | &1]
+
+    senders =
+      for cast <- [
+            &Supervisorring.cast(server, 1, &1),
+            &Supervisorring.cast(server, 1, &1),
+            &Supervisorring.cast(server, 1, fn state -> &1.(state) end),
+            &GenServer.cast({:via, Supervisorring, {server, 1}}, &1)
+          ] do
+        task = Task.async(fn -> cast.(note) end)
+        Task.await(task, @wait)
+        [task.pid, test]
+      end
+
+    await(fn -> Process.info(handler, :current_function) |> elem(1) |> elem(0) == __MODULE__ end)
+    send(handler, :go)
+    assert Enum.reverse(call(server, :get)) == senders
+  end
+
+  test "an activation runs only for the request that causes it", %{server: server} do
+    define(server, """
+    def activate({:to, to}, n), do: (send(to, {:activated, Process.get(:"$callers")}); {:ok, n})
+    def activate(_id, n), do: {:ok, n}
+    """)
+
+    supervise(server)
+    test = self()
+    id = {:to, test}
+    Supervisorring.call(server, id, :get, @wait)
+    assert_received {:activated, [^test]}
+
+    crasher = spawn(fn -> catch_exit(Supervisorring.call(server, id, :bad, @wait)) end)
+    assert_receive {:activated, [^crasher]}, @wait
+
+    :ok = Supervisorring.terminate_child(server, id)
+    call(server, {:run, fn -> Server.tell(server, id, & &1) end})
+    assert_receive {:activated, []}, @wait
   end
 
   test "a crash is logged as Elixir prints it", %{server: server} do

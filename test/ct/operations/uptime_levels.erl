@@ -15,7 +15,7 @@ read(#{a := A, b := B, client := Client, x := #{os_pid := CNode}} = Ring) ->
 
 of_beam() ->
     [garbage_collect(Pid) || Pid <- processes()],
-    %% That table is a cache with a fixed number of slots.
+    %% That table has a limit on its rows, and is emptied when it is full.
     Cache = case ets:info(supervisorring_callers, memory) of
                 undefined -> 0;
                 Words -> Words * erlang:system_info(wordsize)

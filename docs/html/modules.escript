@@ -10,6 +10,8 @@
                    'Elixir.Supervisorring.Server'},
                   {"elixir-supervisorring-test", "Supervisorring.Test",
                    'Elixir.Supervisorring.Test'},
+                  {"elixir-supervisorring-sandbox", "Supervisorring.Sandbox",
+                   'Elixir.Supervisorring.Sandbox'},
                   {"elixir-nanoring", "NanoRing", 'Elixir.NanoRing'},
                   {"elixir-distributedsupervisor", "DistributedSupervisor",
                    'Elixir.DistributedSupervisor'},

@@ -6,7 +6,7 @@
 %% as `on_demand:' of a supervisor, and use `Supervisorring.call/4' and `cast/3'.
 -module('Elixir.Supervisorring.Server').
 
--export([tell/3, tell/4, schedule/3, cancel/1, postpone/1, after_save/1]).
+-export([tell/3, tell/4, schedule/3, cancel/1, postpone/1, after_save/1, now/0]).
 -export(['MACRO-__using__'/2, '__after_compile__'/2, '__info__'/1]).
 
 -export_type([id/0, action/0, started/0, noreply/0]).
@@ -106,6 +106,11 @@ postpone(Ms) -> supervisorring_posts:postpone(Ms).
 %% Such functions run in their order and at most once. None runs if its callback or the write fails.
 -spec after_save(Function :: fun(() -> term())) -> ok.
 after_save(Function) -> supervisorring_context:after_save(Function).
+
+%% @doc Returns the time by which timers go, in milliseconds since 1970. That is the ring's time, or
+%% the clock that a test moves. It also works outside of callbacks.
+-spec now() -> Ms :: integer().
+now() -> supervisorring_test_scope:now_ms().
 
 %% @private
 -spec 'MACRO-__using__'(Caller :: term(), Options :: [{version, Quoted :: term()}]) ->

@@ -8,6 +8,7 @@
 %%
 %% With `server:' it runs a server on demand as a ring does, so a bad request fails alone.
 %% `saved/1', `told/1' and `timers/1' show what it has saved, and `advance/2' fires its timers.
+%% To test several servers together, use `Supervisorring.Sandbox'.
 -module('Elixir.Supervisorring.Test').
 
 -export([child_spec/1, start_link/1, saved/1, saved/2, told/1, timers/1, advance/2]).
@@ -79,7 +80,7 @@ spec(#{server := Module} = Options) ->
     Child = {maps:get(supervisor, Options, nil), maps:get(id, Options, nil)},
     Callers = maps:get('$callers', Options, supervisorring_callers:own()),
     #{id => {Module, Child},
-      start => {supervisorring_server, start_in_test, [Module, Child, Callers]}};
+      start => {supervisorring_test_server, start_link, [Module, Child, Callers]}};
 spec(Options) ->
     case supervisorring_specs:complete(maps:get(child, Options)) of
         {Id, Start, _Restart, _Shutdown, _Type, _Modules} -> #{id => Id, start => Start};

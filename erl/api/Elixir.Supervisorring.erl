@@ -295,7 +295,7 @@ stored(Sup) -> supervisorring_stored:stream(Sup).
 %% @doc Returns the ids of the children that have a saved state, as a lazy `Enumerable'. If children
 %% are deleted meanwhile, another one may come twice.
 -spec stored_ids(name()) -> Enumerable :: term().
-stored_ids(Sup) -> supervisorring_on_demand:stream_ids(Sup).
+stored_ids(Sup) -> supervisorring_stored:stream_ids(Sup).
 
 %% @doc Sends a cast to the child on any node, at most once. It is held while the child starts or is
 %% handed off. Returns `:ok', also if there is no such child.

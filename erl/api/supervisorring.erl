@@ -185,6 +185,12 @@ call(Sup, Id, Request) ->
 -spec call(sup(), id(), Request :: term(), timeout() | [supervisorring_on_demand:option()]) ->
           Reply :: term().
 call(Sup, Id, Request, Options) ->
+    case supervisorring_test_scope:sandbox(Sup) of
+        none -> call_on_ring(Sup, Id, Request, Options);
+        Sandbox -> supervisorring_server_call:call_in_sandbox(Sup, Id, Request, Options, Sandbox)
+    end.
+
+call_on_ring(Sup, Id, Request, Options) ->
     try
         case is_list(Options) orelse supervisorring_on_demand:may_be(Sup) of
             true -> supervisorring_server_call:call(Sup, Id, Request, Options);
@@ -207,7 +213,7 @@ call_outcomes(Sup, Report) -> supervisorring_member:request(call_outcomes, [Sup,
 %% @doc Folds over the ids of the children that have a saved state. If children are deleted
 %% meanwhile, another one may come twice.
 -spec fold_stored(sup(), fun((id(), Acc) -> Acc), Acc) -> Acc.
-fold_stored(Sup, Fun, Acc) -> supervisorring_on_demand:fold_ids(Sup, Fun, Acc).
+fold_stored(Sup, Fun, Acc) -> supervisorring_stored:fold_ids(Sup, Fun, Acc).
 
 %% @doc Folds over the saved states in constant memory and in no particular order, and activates no
 %% server. If this node has the servers' module, its `upgrade/2' converts older versions, and
@@ -243,8 +249,13 @@ cast(Sup, Id, Request, Options) ->
                Waits when Waits =:= []; Waits =:= [{wait, true}] -> fun supervisorring_call:cast/3;
                Bad -> error({supervisorring, {bad_option, Bad}, {expected, "wait: true or false"}})
            end,
-    note_callers({Sup, Id}, {'$gen_cast', Request}),
-    Cast(Sup, Id, Request).
+    case supervisorring_test_scope:sandbox(Sup) of
+        none ->
+            note_callers({Sup, Id}, {'$gen_cast', Request}),
+            Cast(Sup, Id, Request);
+        Sandbox ->
+            supervisorring_sandbox_owner:cast({Sup, Id}, Request, Sandbox)
+    end.
 
 note_callers({Sup, _Id} = Name, {'$gen_cast', Request}) ->
     case supervisorring_on_demand:may_be(Sup) of
@@ -344,9 +355,11 @@ definition(Sup) ->
 %% callback calls this, it is passivated after that callback.
 -spec terminate_child(sup(), id()) -> ok | {error, term()}.
 terminate_child(Sup, Id) ->
-    case supervisorring_context:passivate_if_own({Sup, Id}) of
+    case supervisorring_context:passivate_if_own({Sup, Id}) orelse
+        supervisorring_test_scope:sandbox(Sup) of
         true -> ok;
-        false -> supervisorring_places:changed({Sup, Id}, change(terminate_child, [Sup, Id]))
+        none -> supervisorring_places:changed({Sup, Id}, change(terminate_child, [Sup, Id]));
+        Sandbox -> supervisorring_sandbox_owner:terminate_server({Sup, Id}, Sandbox)
     end.
 
 %% @doc Deletes a terminated child and its checkpoints on all members.
@@ -503,7 +516,11 @@ uncordon(Options) ->
 
 %% @doc Returns the pid of a running child, for `{via, supervisorring, {Sup, Id}}'.
 -spec whereis_name(child_name()) -> pid() | undefined.
-whereis_name({_Sup, _Id} = Name) -> supervisorring_lookup:whereis_name(Name);
+whereis_name({Sup, _Id} = Name) ->
+    case supervisorring_test_scope:sandbox(Sup) of
+        none -> supervisorring_lookup:whereis_name(Name);
+        Sandbox -> supervisorring_sandbox_calls:whereis(Name, Sandbox)
+    end;
 whereis_name(Other) -> supervisorring_hints:bad_name(Other).
 
 %% @doc Returns the pid of the child, on any node, or `undefined' if it does not run.
@@ -511,7 +528,10 @@ whereis_name(Other) -> supervisorring_hints:bad_name(Other).
 %% It does not activate a server on demand.
 -spec whereis(sup(), id()) -> pid() | undefined.
 whereis(Sup, Id) ->
-    supervisorring_lookup:whereis(Sup, Id).
+    case supervisorring_test_scope:sandbox(Sup) of
+        none -> supervisorring_lookup:whereis(Sup, Id);
+        Sandbox -> supervisorring_sandbox_calls:whereis({Sup, Id}, Sandbox)
+    end.
 
 %% @private As whereis/2, but it does not wait while the child is paused.
 -spec locate(sup(), id()) -> pid() | undefined.
@@ -545,9 +565,14 @@ unregister_name({_Sup, _Id}) ->
 
 %% @doc Sends a message to a running child; exits with badarg where there is none.
 -spec send(child_name(), Message) -> pid() | no_return() when Message :: term().
-send({_Sup, _Id} = Name, Message) ->
-    note_callers(Name, Message),
-    supervisorring_call:send(Name, Message);
+send({Sup, _Id} = Name, Message) ->
+    case supervisorring_test_scope:sandbox(Sup) of
+        none ->
+            note_callers(Name, Message),
+            supervisorring_call:send(Name, Message);
+        Sandbox ->
+            supervisorring_sandbox_calls:send(Name, Message, Sandbox)
+    end;
 send(Other, _Message) -> supervisorring_hints:bad_name(Other).
 
 ask(Function, Args) -> supervisorring_lookup:ask(Function, Args).

@@ -45,9 +45,11 @@ with_pid(_Ignored) -> {error, ignore}.
 
 -spec removed(supervisorring:sup(), supervisorring:id()) -> ok | {error, term()}.
 removed(Sup, Id) ->
-    case supervisorring_context:delete_if_own({Sup, Id}) of
+    case supervisorring_context:delete_if_own({Sup, Id}) orelse
+        supervisorring_test_scope:sandbox(Sup) of
         true -> ok;
-        false -> supervisorring_detached:run(fun() -> remove_anywhere(Sup, Id) end)
+        none -> supervisorring_detached:run(fun() -> remove_anywhere(Sup, Id) end);
+        Sandbox -> supervisorring_sandbox_calls:remove({Sup, Id}, Sandbox)
     end.
 
 %% The caller's whole node may die, so the steps are left to another one where that is possible.

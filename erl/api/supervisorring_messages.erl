@@ -70,4 +70,9 @@ read(Sup, Request) ->
         Answer -> Answer
     end.
 
-ask(Sup, Request) -> supervisorring:store({messages, Sup, Request}).
+ask(Sup, Request) ->
+    case {supervisorring_test_scope:sandbox(Sup), Request} of
+        {none, _} -> supervisorring:store({messages, Sup, Request});
+        {Sandbox, {list, Id}} -> {ok, supervisorring_sandbox_calls:messages({Sup, Id}, Sandbox)};
+        {_Sandbox, _} -> {error, <<"a sandbox has no dead letters, and can only list messages">>}
+    end.

@@ -1,7 +1,9 @@
 %% Reads the saved states of a supervisor page by page, and activates no server.
 -module(supervisorring_stored).
 
--export([fold/3, stream/1]).
+-include("../server/supervisorring_test.hrl").
+
+-export([fold/3, stream/1, fold_ids/3, stream_ids/1]).
 
 %% A page is asked for again during a failover, so that a long scan does not have to start over.
 -define(PATIENCE_MS, 15000).
@@ -23,10 +25,31 @@ stream(Sup) ->
     Funs = [fun() -> open(Sup) end, fun(Scan) -> next(Sup, Scan) end, fun(_) -> ok end],
     supervisorring_elixir:call('Elixir.Stream', resource, Funs).
 
+-spec fold_ids(supervisorring:sup(), fun((supervisorring:id(), Acc) -> Acc), Acc) -> Acc.
+fold_ids(Sup, Fun, Acc) ->
+    case supervisorring_test_scope:sandbox(Sup) of
+        none -> supervisorring_on_demand:fold_ids(Sup, Fun, Acc);
+        _Sandbox -> fold(Sup, fun(Id, _State, In) -> Fun(Id, In) end, Acc)
+    end.
+
+-spec stream_ids(supervisorring:sup()) -> Enumerable :: term().
+stream_ids(Sup) ->
+    case supervisorring_test_scope:sandbox(Sup) of
+        none ->
+            supervisorring_on_demand:stream_ids(Sup);
+        _Sandbox ->
+            supervisorring_elixir:call('Elixir.Stream', map, [stream(Sup), fun({Id, _}) -> Id end])
+    end.
+
 -spec open(supervisorring:sup()) -> scan().
 open(Sup) ->
-    supervisorring_discovery:await(Sup, supervisorring_deadline:from_timeout(5000)),
-    {start, server_module(Sup)}.
+    case supervisorring_test_scope:sandbox(Sup) of
+        none ->
+            supervisorring_discovery:await(Sup, supervisorring_deadline:from_timeout(5000)),
+            {start, server_module(Sup)};
+        #scope{servers = #{Sup := Module}} = Sandbox ->
+            {Sandbox, {ok, Module}}
+    end.
 
 server_module(Sup) ->
     try supervisorring_lookup:ask(definition, [Sup]) of
@@ -48,6 +71,8 @@ next(Sup, {Cursor, Module}) ->
     {[{Id, State} || {Id, Content} <- Entries, State <- states_in(Sup, Module, Content)],
      {Next, Module}}.
 
+page(Sup, #scope{} = Sandbox, _Deadline) ->
+    {supervisorring_sandbox_calls:records(Sup, Sandbox), done};
 page(Sup, Cursor, Deadline) ->
     Answer = supervisorring_lookup:ask_store(states_page, [Sup, Cursor]),
     case {Answer, supervisorring_deadline:left(Deadline)} of

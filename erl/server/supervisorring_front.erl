@@ -5,7 +5,7 @@
 -include("../supervisorring.hrl").
 -include("supervisorring_requests.hrl").
 
--export([start_link/4, init/5, loop/1]).
+-export([start_link/4, cast/3, init/5, loop/1]).
 -export([system_continue/3, system_terminate/4, system_get_state/1, system_replace_state/2,
          system_code_change/4, format_status/2]).
 
@@ -72,6 +72,10 @@
                  Callers :: [pid()]) -> {ok, pid()} | {error, term()}.
 start_link(Module, PassivateAfter, Host, Callers) ->
     proc_lib:start_link(?MODULE, init, [self(), Module, PassivateAfter, Host, Callers]).
+
+%% Sends a cast that brings its callers along. Only a server on this node understands it.
+-spec cast(pid(), Request :: term(), Callers :: [pid()]) -> ok.
+cast(Pid, Request, Callers) -> gen_server:cast(Pid, {?MODULE, Request, Callers}).
 
 -spec init(Parent :: pid(), module(), timeout(), supervisorring_host:host(), Callers :: [pid()]) ->
           no_return().
@@ -216,6 +220,8 @@ take({'$gen_cast', '$passivate'}, #server{was_replaced = true} = Server) ->
     Ledger = supervisorring_ledger:save_activation(Server#server.ledger),
     Server#server{closing = passivate, ledger = Ledger};
 take({'$gen_cast', '$passivate'}, Server) -> Server#server{closing = passivate};
+take({'$gen_cast', {?MODULE, Request, Callers}}, Server) ->
+    enqueue({cast, Request, Callers}, Server);
 take({'$gen_cast', Request}, #server{child = Child} = Server) ->
     enqueue({cast, Request, supervisorring_callers:take_cast(Child, Request)}, Server);
 take({system, _, _} = System, Server) -> Server#server{closing = System};
@@ -292,10 +298,13 @@ begin_item(Item, Server) -> start(Item, Server#server{item = Item}).
 start(#call{from = From, request = Request, deadline = Deadline}, Server) ->
     WriteUs = supervisorring_write:mean_us(Server#server.write),
     NeededMs = 2 * (Server#server.handler_us + WriteUs) div 1000,
+    {_Blocked, Call} = supervisorring_server_call:unwrap(Request),
+
     case Deadline =/= none andalso wall_ms() + NeededMs >= Deadline of
         true -> count(refusal, answer(From, late, Server));
-        false when ?IS_FOR_MESSAGE_TABLE(Request) ->
-            serve_dispatcher(From, Request#'$request'.request, Server);
+        false when ?IS_FOR_MESSAGE_TABLE(Call) ->
+            Callers = supervisorring_server_call:callers(Request),
+            serve_dispatcher(From, Call#'$request'.request, Callers, Server);
         false -> serve(From, Request, Server)
     end;
 start({cast, Request, Callers}, Server) ->
@@ -317,8 +326,8 @@ serve({Caller, _} = From, Request, #server{alias = Alias} = Server) ->
     Job = {call, {Caller, [[alias | Alias] | From]}, Request},
     run(request, From, Job, [Caller | supervisorring_server_call:callers(Request)], Server).
 
-%% Only a request that runs a handler counts as a use.
-serve_dispatcher(From, Request, #server{ledger = Before} = Server) ->
+%% Only a request that runs a handler counts as a use. It has callers only in a sandbox.
+serve_dispatcher(From, Request, Callers, #server{ledger = Before} = Server) ->
     case supervisorring_ledger:serve_dispatcher(From, Request, timer_ms(Server), Before) of
         {[], Ledger} ->
             supervisorring_idleness:watch_deletion(Ledger),
@@ -328,7 +337,7 @@ serve_dispatcher(From, Request, #server{ledger = Before} = Server) ->
             supervisorring_idleness:watch_deletion(Ledger),
             Server#server{ledger = Ledger};
         {Job, Ledger} ->
-            run(request, From, {saved, Job}, [], Server#server{ledger = Ledger})
+            run(request, From, {saved, Job}, Callers, Server#server{ledger = Ledger})
     end.
 
 run(Kind, From, Job, Callers, #server{handler = Handler} = Server) ->
@@ -403,7 +412,8 @@ event(delayed, #server{item = #call{request = Request, deadline = Known} = Item}
 event(timed_out, #server{phase = idle} = Server) -> enqueue({info, timeout}, Server);
 event(timed_out, Server) -> Server.
 
-next(Next, #server{ledger = Ledger, effects = Effects} = Server) ->
+next(Next, #server{ledger = Ledger, effects = Effects, host = Host} = Server) ->
+    supervisorring_host:count_step(Host),
     proceed(Next, Server#server{effects = supervisorring_effects:commit(Ledger, Effects),
                                 item = none, job = {other, []}}).
 

@@ -2,19 +2,26 @@
 %% those of the ring, or the stand-ins of a test.
 -module(supervisorring_host).
 
--export([ring/1, test/3, child/1, callers/1]).
+-include("supervisorring_test.hrl").
+
+-export([ring/1, test/4, child/1, callers/1, count_step/1]).
 -export([restore/2, begin_commit/3, commit_result/2, is_candidate/1, notify/3, timer_ms/1]).
 
 -record(ring, {child :: supervisorring:child_name()}).
--record(test, {child :: supervisorring:child_name(), table :: ets:table(), callers :: [pid()]}).
+-record(test, {child :: supervisorring:child_name(),
+               table :: ets:table(),
+               scope :: supervisorring_test_scope:scope(),
+               callers :: [pid()]}).
 -opaque host() :: #ring{} | #test{}.
 -export_type([host/0]).
 
 -spec ring(supervisorring:child_name()) -> host().
 ring(Child) -> #ring{child = Child}.
 
--spec test(supervisorring:child_name(), ets:table(), Callers :: [pid()]) -> host().
-test(Child, Table, Callers) -> #test{child = Child, table = Table, callers = Callers}.
+-spec test(supervisorring:child_name(), ets:table(), supervisorring_test_scope:scope(),
+           Callers :: [pid()]) -> host().
+test(Child, Table, Scope, Callers) ->
+    #test{child = Child, table = Table, scope = Scope, callers = Callers}.
 
 -spec child(host()) -> supervisorring:child_name().
 child(#ring{child = Child}) -> Child;
@@ -25,15 +32,22 @@ child(#test{child = Child}) -> Child.
 callers(#ring{}) -> [];
 callers(#test{callers = Callers}) -> Callers.
 
-%% The error is an outage of the store. Damage, which a binary describes, is an exit.
+%% The server's handler has ended a job.
+-spec count_step(host()) -> ok.
+count_step(#ring{}) -> ok;
+count_step(#test{scope = Scope}) -> supervisorring_test_scope:count_step(Scope).
+
+%% A server calls this first. The error is an outage of the store, whereas damage, which a binary
+%% describes, is an exit.
 -spec restore(module(), host()) ->
           {ok, [] | {Record :: binary(), [supervisorring_checkpoint:side_row()]}} | {error, term()}.
 restore(_Module, #ring{}) ->
     try {ok, supervisorring_checkpoint:restore([])}
     catch exit:Why when not is_binary(Why) -> {error, Why}
     end;
-restore(Module, #test{table = Table}) ->
-    {ok, supervisorring_test_server:restore(Table, Module)}.
+restore(Module, #test{table = Table, scope = Scope}) ->
+    supervisorring_test_scope:enter(Scope),
+    {ok, supervisorring_test_table:restore(Table, Module)}.
 
 %% Pass the message that answers the request to commit_result/2.
 -spec begin_commit(supervisorring_checkpoint:save(), supervisorring_checkpoint:edits(), host()) ->
@@ -41,7 +55,7 @@ restore(Module, #test{table = Table}) ->
 begin_commit(Save, Edits, #ring{}) ->
     supervisorring_checkpoint:begin_commit(Save, Edits);
 begin_commit(Save, Edits, #test{table = Table}) ->
-    {supervisorring_test_server:commit(Table, Save, Edits), test}.
+    {supervisorring_test_table:commit(Table, Save, Edits), test}.
 
 -spec commit_result(Message :: tuple(), Generation :: term()) ->
           supervisorring_checkpoint:commit_result().
@@ -63,9 +77,13 @@ is_candidate(#test{}) ->
 notify(Tag, Value, #ring{child = {Sup, Id}}) ->
     {Sup, node()} ! {Tag, Id, Value},
     ok;
+notify(passivate, Pid, #test{child = Child, scope = #scope{owner = Owner}}) when is_pid(Owner) ->
+    Owner ! {passivate, Child, Pid},
+    ok;
 notify(_Tag, _Value, #test{}) ->
     ok.
 
 -spec timer_ms(host()) -> supervisorring_requests:time().
 timer_ms(#ring{}) -> supervisorring_time:now_ms();
-timer_ms(#test{table = Table}) -> supervisorring_test_server:now_ms(Table).
+%% The message table adds a millisecond, since it takes the time for rounded down.
+timer_ms(#test{scope = Scope}) -> supervisorring_test_scope:clock(Scope) - 1.

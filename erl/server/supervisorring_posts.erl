@@ -24,7 +24,7 @@ tell(Sup, Id, Message, Options) ->
         error({supervisorring, {not_on_demand, Sup}, {expected, supervisor_with_on_demand}}),
     case {supervisorring_key:check_id(Id), take_retry(Options)} of
         {{error, Reason}, _} -> exit(Reason);
-        {ok, {Notes, []}} -> post({tell, {Sup, Id}, encode(Message), Notes});
+        {ok, {Notes, []}} -> post({tell, {Sup, Id}, encode(Message), with_callers(Notes)});
         {ok, {_, [Bad | _]}} -> bad_option(Bad, [attempts, backoff])
     end.
 
@@ -39,7 +39,7 @@ schedule(Name, Message, Options) ->
                          [{Key, _} = Time, {every, Ms}] when Key =/= every -> {Time, Ms};
                          _ -> bad_option(Options)
                      end,
-    post({schedule, Name, encode(Message), First, Every, Notes}).
+    post({schedule, Name, encode(Message), First, Every, with_callers(Notes)}).
 
 -spec cancel(Name :: term()) -> ok.
 cancel(Name) -> post({cancel, Name}).
@@ -47,6 +47,13 @@ cancel(Name) -> post({cancel, Name}).
 -spec postpone(Ms :: non_neg_integer()) -> ok.
 postpone(Ms) when is_integer(Ms), Ms >= 0, Ms =< ?MAX_MS -> post({postpone, Ms});
 postpone(Bad) -> error({supervisorring, {bad_delay, Bad}, {expected, milliseconds}}).
+
+%% Only the store of a test keeps pids, since no test outlasts them.
+with_callers(Notes) ->
+    case supervisorring_test_scope:find() of
+        none -> Notes;
+        _Scope -> Notes#{callers => tl(supervisorring_callers:own())}
+    end.
 
 %% Returns the row's notes, and the other options.
 take_retry(Options) when is_map(Options) ->

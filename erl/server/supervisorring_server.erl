@@ -7,8 +7,8 @@
 
 -include("../supervisorring.hrl").
 
--export([tell/3, tell/4, schedule/3, cancel/1, postpone/1, after_save/1]).
--export([start_link/3, start_in_test/3]).
+-export([tell/3, tell/4, schedule/3, cancel/1, postpone/1, after_save/1, now/0]).
+-export([start_link/3]).
 
 -export_type([id/0, action/0, started/0, noreply/0]).
 
@@ -108,6 +108,11 @@ postpone(Ms) -> supervisorring_posts:postpone(Ms).
 -spec after_save(Function :: fun(() -> term())) -> ok.
 after_save(Function) -> supervisorring_context:after_save(Function).
 
+%% @doc Returns the time by which timers go, in milliseconds since 1970. That is the ring's time, or
+%% the clock that a test moves. It also works outside of callbacks.
+-spec now() -> Ms :: integer().
+now() -> supervisorring_test_scope:now_ms().
+
 %% @private
 %% The specs that members send each other name this function.
 -spec start_link(module(), id(), PassivateAfter :: timeout()) -> {ok, pid()} | {error, term()}.
@@ -115,10 +120,3 @@ start_link(Module, Id, PassivateAfter) ->
     Child = {element(1, get(?KEEPER_KEY)), Id},
     supervisorring_front:start_link(Module, PassivateAfter, supervisorring_host:ring(Child),
                                     supervisorring_callers:of_activation(Child)).
-
-%% @private
--spec start_in_test(module(), supervisorring:child_name(), Callers :: [pid()]) ->
-          {ok, pid()} | {error, term()}.
-start_in_test(Module, Child, Callers) ->
-    Host = supervisorring_host:test(Child, supervisorring_test_store:table(starting), Callers),
-    supervisorring_front:start_link(Module, infinity, Host, []).

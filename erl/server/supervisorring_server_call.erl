@@ -5,7 +5,7 @@
 %% forget it (supervisorring_acks). Any other is remembered until it has expired.
 -module(supervisorring_server_call).
 
--export([call/4, unwrap/1, callers/1]).
+-export([call/4, call_in_sandbox/5, wrap/3, unwrap/1, callers/1]).
 
 -define(FIRST_PAUSE_MS, 1).
 
@@ -19,6 +19,7 @@
                %% Where the receipt of an inner call goes: a C++ server gets it with the reply.
                receipt = none :: none | context | reply,
                blocked :: [supervisorring:child_name()],
+               sandbox = none :: none | supervisorring_test_scope:scope(),
                request :: term(),
                timeout :: non_neg_integer(),
                until :: integer(),
@@ -46,6 +47,19 @@ call(Sup, Id, Request, Given) ->
                 supervisorring_call:call(Sup, Id, Request, Timeout);
             false -> error({supervisorring, {not_on_demand, Sup}, {options, Given}})
         end
+    catch
+        exit:{Reason, {supervisorring, _, _}} ->
+            exit({Reason, {supervisorring, call, [Sup, Id, Request, Given]}})
+    end.
+
+-spec call_in_sandbox(supervisorring:sup(), supervisorring:id(), Request :: term(),
+                      timeout() | [supervisorring_on_demand:option()],
+                      supervisorring_test_scope:scope()) -> Reply :: term().
+call_in_sandbox(Sup, Id, Request, Given, Sandbox) ->
+    Options = options(Given),
+    Timeout = min(maps:get(timeout, Options, ?TIMEOUT_MS), ?LONGEST_TIMEOUT_MS),
+    try
+        attempt((new_call(Sup, Id, Request, Timeout, Options))#call{sandbox = Sandbox})
     catch
         exit:{Reason, {supervisorring, _, _}} ->
             exit({Reason, {supervisorring, call, [Sup, Id, Request, Given]}})
@@ -121,11 +135,10 @@ check_cycle([Target | _] = Cycle, Target) -> fail({call_cycle, Cycle ++ [Target]
 check_cycle([_ | Blocked], Target) -> check_cycle(Blocked, Target);
 check_cycle([], _Target) -> ok.
 
-wrap(Blocked, Call) ->
-    case tl(supervisorring_callers:own()) of
-        [] when Blocked =:= [] -> Call;
-        Callers -> {'$request', {'$blocked', Blocked}, 0, 0, Callers, Call}
-    end.
+%% Adds the servers that wait for a call, and the processes for which its caller works.
+-spec wrap([supervisorring:child_name()], Callers :: [pid()], Call :: tuple()) -> tuple().
+wrap([], [], Call) -> Call;
+wrap(Blocked, Callers, Call) -> {'$request', {'$blocked', Blocked}, 0, 0, Callers, Call}.
 
 %% Returns the `$callers' of the process that has made the call.
 -spec callers(Message :: term()) -> [term()].
@@ -139,8 +152,8 @@ unwrap(Call) -> {[], Call}.
 
 attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
     #call{expires = Expires, keep = Keep} = Call,
-    Request = wrap(Blocked, {'$request', Key, Expires, Keep, mode(Call), Call#call.request}),
-    try supervisorring_call:call(Sup, Id, Request, left(Call)) of
+    Request = {'$request', Key, Expires, Keep, mode(Call), Call#call.request},
+    try send(wrap(Blocked, tl(supervisorring_callers:own()), Request), Call) of
         {'$served', {later, _, _} = Holder, Result} ->
             supervisorring_acks:add({Sup, Id}, Holder, Key),
             result(Result);
@@ -165,7 +178,13 @@ attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
             again(Call)
     end.
 
-mode(#call{save = false, key = Key, sup = Sup, id = Id}) when is_reference(Key) ->
+send(Request, #call{sandbox = none, sup = Sup, id = Id} = Call) ->
+    supervisorring_call:call(Sup, Id, Request, left(Call));
+send(Request, #call{sandbox = Sandbox, sup = Sup, id = Id} = Call) ->
+    supervisorring_sandbox_calls:call({Sup, Id}, Request, left(Call), Sandbox).
+
+%% The acknowledgements that this node owes are for the servers of the ring.
+mode(#call{save = false, key = Key, sup = Sup, id = Id, sandbox = none}) when is_reference(Key) ->
     supervisorring_acks:take({Sup, Id});
 mode(#call{save = Save}) ->
     Save.

@@ -8,7 +8,7 @@ defmodule ServerTest do
   use ExUnit.Case
   import ExUnit.CaptureIO
   import ExUnit.CaptureLog
-  alias Supervisorring.{Server, Test}
+  alias Supervisorring.{Sandbox, Server, Test}
 
   @moduletag :capture_log
   @wait 30_000
@@ -253,6 +253,33 @@ defmodule ServerTest do
     :ok = Supervisorring.terminate_child(server, id)
     call(server, {:run, fn -> Server.tell(server, id, & &1) end})
     assert_receive {:activated, []}, @wait
+  end
+
+  test "a sandbox hides a supervisor only from its own test", %{server: server} do
+    shared = Module.concat(server, Shared)
+    supervise(server)
+    start_supervised!({Supervisorring, name: shared, on_demand: server, persist: false})
+    call(server, {:set, :ring})
+    look = fn -> {call(server, :get), Server.now()} end
+    outsider = Task.async(fn -> receive do: (:go -> look.()) end)
+
+    Task.await(
+      Task.async(fn ->
+        Sandbox.start([{server, server}])
+        call(server, {:set, :sandbox})
+        Sandbox.advance(:timer.hours(24))
+        assert {:sandbox, tomorrow} = look.()
+        assert Enum.to_list(Supervisorring.stored(server)) == [{1, :sandbox}]
+        assert Enum.to_list(Supervisorring.stored_ids(server)) == [1]
+
+        send(outsider.pid, :go)
+        assert {:ring, today} = call(shared, {:run, look})
+        assert tomorrow - today > :timer.hours(23)
+      end),
+      @wait
+    )
+
+    assert {:ring, _} = Task.await(outsider, @wait)
   end
 
   test "a crash is logged as Elixir prints it", %{server: server} do

@@ -1,4 +1,5 @@
-%% A ring with scripted servers in each language, and the requests to them.
+%% A ring with scripted servers in each language, and the requests to them. For the group `sandbox'
+%% it is a node without a ring, on which each case has a sandbox.
 -module(scripted_kit).
 -include_lib("stdlib/include/assert.hrl").
 
@@ -18,6 +19,12 @@ init_per_suite(Config) ->
     [{workers, cpp_workers:compile("test/ct/workers/scripted_worker.cpp", [])} | Config].
 
 init_per_group(embedded, Config) -> ring(#{}, [], [{mark, ring_cluster:mark()} | Config]);
+init_per_group(sandbox, Config) ->
+    Mark = ring_cluster:mark(),
+    Beam = ring_cluster:start_beam("a", ["-pa" | legacy_project:elixir_ebins()]),
+    load_elixir_server(Beam),
+    in(Beam, fun sandbox_kit:count_crashes/0),
+    [{mark, Mark}, {member, Beam}, {sandbox, true} | Config];
 init_per_group(postgres, Config) ->
     case postgres_kit:if_installed(Config) of
         {skip, _} = Skip -> Skip;
@@ -32,11 +39,7 @@ end_per_group(_Backend, Config) -> ring_cluster:stop_since(proplists:get_value(m
 
 ring(Env, Flags, Config) ->
     [Beam] = dropin_kit:members(["a"], Env#{workers => [proplists:get_value(workers, Config)]}),
-    Source = filename:join(ring_cluster:root(), <<"test/ct/user_code/scripted_server.exs">>),
-    in(Beam, fun() ->
-        {ok, _} = application:ensure_all_started(elixir),
-        'Elixir.Code':require_file(Source)
-    end),
+    load_elixir_server(Beam),
     [server_kit:supervise(Beam, [{name, sup(Kind, Flavour)}, {on_demand, Module},
                                  {members, [node_name(Host)]} | Options])
      || {Kind, Module, Host} <- ?KINDS, {Flavour, Options} <- ?FLAVOURS],
@@ -45,14 +48,26 @@ ring(Env, Flags, Config) ->
     [server_kit:await_owners(Beam, Sup, ["x"]) || Sup <- Native],
     [{member, Beam} | Config].
 
+load_elixir_server(Beam) ->
+    Source = filename:join(ring_cluster:root(), <<"test/ct/user_code/scripted_server.exs">>),
+    in(Beam, fun() ->
+        {ok, _} = application:ensure_all_started(elixir),
+        'Elixir.Code':require_file(Source)
+    end).
+
 evict(Pid) -> gen_server:cast(Pid, '$passivate').
 
 %% Runs the function on the member for all kinds at once, each with a new id.
-each(Config, Flavour, Fun) -> each(Config, [Kind || {Kind, _, _} <- ?KINDS], Flavour, Fun).
+each(Config, Flavour, Fun) ->
+    case proplists:get_bool(sandbox, Config) of
+        true -> each(Config, [erlang, elixir], Flavour, Fun);
+        false -> each(Config, [Kind || {Kind, _, _} <- ?KINDS], Flavour, Fun)
+    end.
 
 each(Config, Kinds, Flavour, Fun) ->
     Check = fun(Kind) ->
         put(directory, proplists:get_value(priv_dir, Config)),
+        proplists:get_bool(sandbox, Config) andalso sandbox_kit:start(sandboxed(), Config),
         try Fun(new_id(sup(Kind, Flavour))) of _ -> []
         catch _:Reason:Stack -> [{Kind, Reason, lists:sublist(Stack, 3)}]
         end
@@ -60,6 +75,10 @@ each(Config, Kinds, Flavour, Fun) ->
     ?assertEqual([], in(proplists:get_value(member, Config), fun() ->
         lists:append(in_parallel(length(Kinds), fun(N) -> Check(lists:nth(N, Kinds)) end))
     end)).
+
+sandboxed() ->
+    [{sup(Kind, Flavour), Module} || {Kind, Module, _} <- ?KINDS, Module =/= scripted_worker,
+                                     {Flavour, _} <- ?FLAVOURS].
 
 sup(Kind, Flavour) -> list_to_atom(lists:concat([Kind, "_", Flavour])).
 
@@ -92,7 +111,8 @@ occupy({Sup, _} = Id, How) ->
     Go.
 
 pid({Sup, _} = Id) ->
-    case supervisorring_on_demand:activate(Sup, Id, ?MS) of
+    case on_host(Id, fun() -> supervisorring_on_demand:activate(Sup, Id, ?MS) end,
+                 fun sandbox_kit:activate/2) of
         undefined -> pid(Id);
         Pid -> Pid
     end.
@@ -100,10 +120,13 @@ pid({Sup, _} = Id) ->
 kill({Sup, _} = Id) -> server_kit:kill(Sup, Id).
 
 stored({Sup, _} = Id) ->
-    {ok, Stored} = supervisorring:store({read, Sup, Id}),
-    Stored.
+    Read = fun() -> {ok, Stored} = supervisorring:store({read, Sup, Id}), Stored end,
+    on_host(Id, Read, fun supervisorring_sandbox_calls:read/2).
 
 figures(Sup) ->
+    on_host({Sup, any}, fun() -> figures_of_ring(Sup) end, fun sandbox_kit:figures/2).
+
+figures_of_ring(Sup) ->
     #{supervisors := All} = erpc:call(supervisorring:find(Sup, any), supervisorring, status, []),
     hd([Figures || #{name := Name, servers := Figures} <- All, Name =:= Sup]).
 
@@ -114,6 +137,13 @@ set(Flag) -> ok = file:write_file(Flag, "").
 await_notes(Flag, Count) -> eventually(fun() -> filelib:file_size(Flag) end, Count).
 
 await_passivation({Sup, _} = Id) ->
+    on_host(Id, fun() -> ok end, fun sandbox_kit:passivate/2),
     eventually(fun() -> supervisorring:whereis(Sup, Id) end, undefined).
+
+on_host({Sup, _} = Id, OnRing, InSandbox) ->
+    case supervisorring_test_scope:sandbox(Sup) of
+        none -> OnRing();
+        Sandbox -> InSandbox({Sup, Id}, Sandbox)
+    end.
 
 eventually(Fun, Expected) -> eventually:eventually(Fun, Expected, ?MS).

@@ -51,6 +51,7 @@ users_modules() ->
     [supervisorring, dyn_child_handler, supervisorring_ring, 'Elixir.Supervisorring',
      'Elixir.NanoRing', 'Elixir.Supervisorring.Child', 'Elixir.Supervisorring.Test',
      'Elixir.Supervisorring.Server', supervisorring_server, supervisorring_messages,
+     'Elixir.Supervisorring.Sandbox', supervisorring_sandbox,
      'Elixir.ConsistentHash', 'Elixir.LWWElemSet',
      'Elixir.DistributedSupervisor', 'Elixir.DistributedSupervisor.Registry',
      'Elixir.DistributedSupervisor.Listener',

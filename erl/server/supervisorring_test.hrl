@@ -1,0 +1,14 @@
+%% What the stand-ins for a ring share in a test.
+
+%% What supervisorring_test_scope finds. The test of a single server has only the cells.
+-record(scope, {cells :: atomics:atomics_ref(),
+                servers = #{} :: #{supervisorring:sup() => module()},
+                owner = none :: none | pid()}). % supervisorring_sandbox_owner
+
+%% A saved timer or message. docs/internals/messages.md has their format.
+-record(row, {due :: supervisorring_requests:time(),
+              number :: pos_integer(),
+              id :: {Origin :: binary(), Counter :: pos_integer()},
+              queue :: {timer, Name :: term()} | {message, Target :: supervisorring:child_name()},
+              body :: tuple(),
+              notes :: map()}).

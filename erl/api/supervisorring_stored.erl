@@ -88,17 +88,29 @@ page(Sup, Cursor, Deadline) ->
 %% cnode/api/data/stored_state.h does the same in C++.
 states_in(Sup, _Module, {error, Why}) ->
     exit({Why, {supervisorring, fold_states, [Sup]}});
-states_in(_Sup, Module, Bytes) ->
+states_in(Sup, Module, Bytes) ->
     case binary_to_term(Bytes) of
         {'$server', 1, _, _, _, #{'$deleted' := _}} -> [];
-        {'$server', 1, Version, Saved, _, _} -> [upgraded(Module, Version, Saved)];
+        {'$server', 1, Version, Saved, _, _} -> [upgraded(Sup, Module, Version, Saved)];
         Checkpoint -> [Checkpoint]
     end.
 
-upgraded(none, _Version, Saved) ->
+%% The caller cannot tell an old state from a current one, and may copy it under the wrong version.
+upgraded(Sup, none, Version, Saved) ->
+    supervisorring_once:log({listing, Sup}, warning,
+                            "a listing of ~tp cannot upgrade its states, since that supervisor "
+                            "does not run or this node has no module for its servers. They come as "
+                            "they were saved, the first one in version ~tp.", [Sup, Version]),
     Saved;
-upgraded({ok, Module}, Version, Saved) ->
+upgraded(Sup, {ok, Module}, Version, Saved) ->
     case supervisorring_saved_state:can_load(Module, Version) of
-        true -> supervisorring_saved_state:load(Module, Version, Saved);
-        false -> Saved
+        true ->
+            supervisorring_saved_state:load(Module, Version, Saved);
+        false ->
+            Own = supervisorring_saved_state:version(Module),
+            supervisorring_once:log({listing, Sup, Version, Own}, warning,
+                                    "a listing of ~tp cannot upgrade states of version ~tp, which "
+                                    "~tp of version ~tp does not load. They come as they were "
+                                    "saved.", [Sup, Version, Module, Own]),
+            Saved
     end.

@@ -32,8 +32,16 @@ note_gaps(#{'__struct__' := Module} = Struct, Whole, Gaps) ->
     Gaps#{Module => lists:usort(Fields ++ maps:get(Module, Gaps, []))}.
 
 defaults(Module) ->
-    try #{} = Module:'__struct__'()
-    catch error:_ -> #{}
+    try
+        #{} = Module:'__struct__'()
+    catch
+        error:_ ->
+            supervisorring_once:log({gone_struct, Module}, warning,
+                                    "a saved state or message has the struct ~tp, whose module is "
+                                    "gone or defines no struct. It stays as it was saved, and no "
+                                    "pattern of a renamed struct matches it. Convert a state in "
+                                    "upgrade/2.", [Module]),
+            #{}
     end.
 
 with_defaults(#{'__struct__' := Module} = Struct, Defaults) when is_atom(Module) ->

@@ -108,6 +108,35 @@ defmodule ServerTest do
     assert {call(server, :get), reactivated(server)} == {nested.(), nested.()}
   end
 
+  test "a struct whose module is gone is warned of once", %{server: server} do
+    state = [%{__struct__: Renamed.Cart, items: []}, MapSet.new()]
+    start = &start_supervised!({Test, server: server, id: &1, restore: state})
+
+    log =
+      capture_log(fn -> for id <- 1..2, do: assert(GenServer.call(start.(id), :get) == state) end)
+
+    assert occurrences(log, "whose module is gone") == 1
+    assert log =~ "Renamed.Cart"
+  end
+
+  # A team copied such a listing to a new supervisor, and 25 euros became 25 cents.
+  test "a listing that cannot upgrade is warned of once", %{server: server} do
+    start_supervised!({Supervisorring, name: server, on_demand: server})
+    for id <- 1..2, do: Supervisorring.call(server, id, {:set, 25}, @wait)
+
+    warnings = fn price ->
+      list = fn -> assert Enum.sort(Supervisorring.stored(server)) == [{1, price}, {2, price}] end
+      occurrences(capture_log(fn -> for _ <- 1..2, do: list.() end), "cannot upgrade")
+    end
+
+    define(server, "def upgrade(1, euros), do: 100 * euros", version: 2)
+    assert warnings.(2500) == 0
+    define(server, "", version: 2)
+    assert warnings.(25) == 1
+    stop_supervised!(server)
+    assert warnings.(25) == 1
+  end
+
   for {name, value} <- [pid: quote(do: self()), fun: quote(do: fn -> :ok end)] do
     test "a #{name} in a saved state is warned of once" do
       server = Module.concat(__MODULE__, "With#{unquote(name)}")

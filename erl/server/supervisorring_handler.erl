@@ -41,6 +41,7 @@
                   module :: module(),
                   child :: child(),
                   test_callers :: callers(), % of the test that hosts it
+                  last_callers = [] :: callers(),
                   %% These three are of the code that has made the state.
                   md5 = <<>> :: binary(),
                   version = 1 :: pos_integer(),
@@ -102,7 +103,7 @@ init(Server, Module, Host, Start, Callers) ->
     put('$initial_call', {Module, init, 1}),
     Child = supervisorring_host:child(Host),
     supervisorring_context:open(Child, activation),
-    New = #handler{server = Server, module = Module, child = Child,
+    New = #handler{server = Server, module = Module, child = Child, last_callers = Callers,
                    test_callers = supervisorring_host:callers(Host)},
     work_for(Callers, New),
 
@@ -231,15 +232,14 @@ wait(hibernate, Left, Timeout, Handler) ->
 wait(Ms, Left, Timeout, #handler{module = Module, child = Child} = Handler) ->
     receive
         {?MODULE, {run, Job, Callers}} ->
-            work_for(Callers, Handler),
-            run_job(Job, Handler);
+            run_job(Job, begin_job(Job, Callers, Handler));
         {?MODULE, {ask, Alias, Question}} ->
             work_for([], Handler),
             loop(Timeout, answer(Alias, Question, Handler));
         {?MODULE, {stop, Reason, Effects, Callers}} ->
             run_effects(Effects, Handler),
-            work_for(Callers, Handler),
-            terminate({stop, Reason, []}, Handler#handler.stopped_by, expose(Handler));
+            Ending = begin_job(stop, Callers, Handler),
+            terminate({stop, Reason, []}, Handler#handler.stopped_by, expose(Ending));
         Message ->
             supervisorring_server_log:unsaved_timer(Module, Child, Message),
             loop(case Message of {system, _, _} -> Timeout; _ -> infinity end,
@@ -251,6 +251,18 @@ wait(Ms, Left, Timeout, #handler{module = Module, child = Child} = Handler) ->
             _ -> wait(supervisorring_hibernation:further_wait(Ms), Left - Ms, Timeout, Handler)
         end
     end.
+
+%% A plain message has no known sender. Tests written for 0.6 rely on its running for the last
+%% caller, whose request has usually caused it. A saved message or timer is nobody's.
+begin_job({saved, _}, Callers, Handler) ->
+    work_for(Callers, Handler),
+    Handler;
+begin_job(_Job, [], #handler{last_callers = Last} = Handler) ->
+    work_for(Last, Handler),
+    Handler;
+begin_job(_Job, Callers, Handler) ->
+    work_for(Callers, Handler),
+    Handler#handler{last_callers = Callers}.
 
 work_for(Callers, #handler{test_callers = OfTest}) ->
     supervisorring_callers:adopt(Callers ++ (OfTest -- Callers)).

@@ -214,8 +214,8 @@ defmodule ServerTest do
     assert test in GenServer.call(alone, {:run, fn -> Process.get(:at_init) end})
   end
 
-  # Whatever had no caller of its own ran for the last one, and so with another test's mocks.
-  test "$callers does not outlast its request", %{server: server} do
+  # A saved message ran for its target's last caller, and so with another test's mocks.
+  test "only unsaved work runs for the last caller", %{server: server} do
     define(server, """
     def handle_info({:callers, to}, state), do: {:noreply, report(to, state)}
     def terminate(_reason, to), do: report(to, nil)
@@ -227,15 +227,15 @@ defmodule ServerTest do
     report = fn state -> tap(state, fn _ -> send(test, {:callers, callers()}) end) end
     call(server, {:set, test})
 
-    for leave_work <- [
-          fn -> Server.tell(server, 1, report) end,
-          fn -> Server.schedule(:now, {:callers, test}, after: 0) end,
-          fn -> send(self(), {:callers, test}) end,
-          fn -> GenServer.cast(self(), report) end,
-          fn -> Supervisorring.terminate_child(server, 1) end
+    for {leave_work, expected} <- [
+          {fn -> Server.tell(server, 1, report) end, []},
+          {fn -> Server.schedule(:now, {:callers, test}, after: 0) end, []},
+          {fn -> send(self(), {:callers, test}) end, [test]},
+          {fn -> GenServer.cast(self(), report) end, [test]},
+          {fn -> Supervisorring.terminate_child(server, 1) end, [test]}
         ] do
       call(server, {:run, leave_work})
-      assert_receive {:callers, []}, @wait
+      assert_receive {:callers, ^expected}, @wait
     end
   end
 

@@ -80,7 +80,8 @@ requests(Dir) ->
 
 tells(Dir) ->
     Count = scaled(1280),
-    compare("saved messages to a server of another member", ["one stream, a second"], releases(Dir),
+    Labels = ["one stream in a new ring, a second", "one stream later, a second"],
+    compare("saved messages to a server of another member", Labels, releases(Dir),
             fun(Contender) ->
                 #cluster{second = Member} = Cluster = cluster(Contender, idle, []),
                 [Target] = owned(Cluster, Cluster#cluster.owner, 1),
@@ -88,10 +89,14 @@ tells(Dir) ->
                 _ = [on(Member, create, [idle, [Sender, Target]]) || _ <- [1, 2]],
 
                 slow_down(network, Cluster),
-                Ms = ms(fun() -> bench_quorum:on(Member, stream, [Sender, Target, Count]) end),
+                Stream = fun() -> bench_quorum:on(Member, stream, [Sender, Target, Count]) end,
+                %% Right after a ring has formed, as after a failover, messages are suspects.
+                AsSuspects = ms(Stream),
+                timer:sleep(scaled(3000)),
+                Later = ms(Stream),
 
                 stop(everyone(Cluster)),
-                [1000 * Count / Ms]
+                [1000 * Count / Ms || Ms <- [AsSuspects, Later]]
             end).
 
 start(Dir) ->

@@ -198,10 +198,13 @@ cast_by_gate(Sup, Id, Request, Who) ->
 %% The gate beside a cached instance says so if the child is elsewhere by now.
 cast_to_known(#request{sup = Sup, id = Id} = Cast) ->
     Pid = supervisorring_places:pid({Sup, Id}),
-    case is_pid(Pid) andalso supervisorring_liveness:is_known_up(node(Pid)) of
+    case is_pid(Pid) andalso is_up(node(Pid), Cast) of
         true -> cast_at_gate(node(Pid), Cast, fun find/1);
         false -> find(Cast)
     end.
+
+is_up(Node, Request) ->
+    supervisorring_liveness:is_known_up(Node) orelse guessed_owner(Request) =:= Node.
 
 %% On a member: for its clients, too.
 -spec place(supervisorring:sup(), supervisorring:id()) -> place().

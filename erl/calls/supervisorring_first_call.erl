@@ -27,7 +27,7 @@ call(Owner, Age, {Sup, Id} = Key, Request, Timeout) ->
         end
     end,
     try supervisorring_step:run(Owner, Relay, Timeout, [down]) of
-        {ok, Outcome} -> Outcome;
+        {ok, Outcome} -> supervisorring_liveness:replied(Owner), Outcome;
         {error, Why} -> exit({Why, {supervisorring, call, []}})
     catch
         error:{exception, undef, _} -> {unsent, no_relay};

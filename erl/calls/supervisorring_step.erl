@@ -58,10 +58,15 @@ call_cached(Key, Pid, Request, Timeout) ->
     erase(?MODULE),
     _ = unalias(Alias),
     case flush(Alias, Result) of
-        {ok, Reply} -> Reply;
+        {ok, Reply} -> _ = note_reply(Node), Reply;
         not_sent -> call(Pid, Request, Timeout, [down]);
         {_, Why} -> exit({reason(Why, Node), {gen_server, call, [Pid, Request, Timeout]}})
     end.
+
+%% A client's casts go only to a member that has replied lately.
+note_reply(Node) ->
+    supervisorring_liveness:ms_since_reply(Node) < ?NOTE_REPLY_MS orelse
+        supervisorring_liveness:replied(Node).
 
 reason(noconnection, Node) -> {nodedown, Node};
 reason(Why, _Node) -> Why.

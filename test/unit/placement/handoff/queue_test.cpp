@@ -106,6 +106,13 @@ TEST_F(HandoffQueue, ALeaverWithSomeShortPausesHurriesOnlyAfterAWhile) {
   EXPECT_EQ(window.size(now), 4U);
 }
 
+TEST_F(HandoffQueue, ALeaverHurriesIfEachPauseTakesARoundTripBetweenRegions) {
+  PauseWindow& window = source.window();
+  window.begin_leave(now);
+  window.succeeded({std::chrono::milliseconds(80), 4}, now);
+  EXPECT_EQ(window.size(now), 4 * kMaxWindowGrowth);
+}
+
 TEST_F(HandoffQueue, AMergeIsNotQueuedSinceTheTargetHasPausedItsInstance) {
   begin(5);
   source.begin({integer(6), atom("spec"), instance, kNext}, now);

@@ -132,7 +132,7 @@ cast(Sup, Id, Request) ->
 
 -spec cast_async(supervisorring:sup(), supervisorring:id(), Request :: term()) -> ok.
 cast_async(Sup, Id, Request) ->
-    Deliver = fun(Next) -> cast_by_gate(Sup, Id, Next, courier) end,
+    Deliver = fun(Next) -> cast_late(Sup, Id, Next) end,
     supervisorring_cast_queue:cast({Sup, Id}, Request, Deliver).
 
 cast_now(Sup, Id, Request) ->
@@ -171,11 +171,24 @@ send_uncached({Sup, Id} = Name, Message) ->
         end,
     Found.
 
-cast_by_gate(Sup, Id, Request) -> cast_by_gate(Sup, Id, Request, caller).
+cast_by_gate(Sup, Id, Request) ->
+    Cast = #request{sup = Sup, id = Id, what = {cast, Request}, until = until(?CAST_IN_CALLER_MS)},
+    try
+        deliver_cast(Cast)
+    catch
+        exit:_NotNow ->
+            _ = spawn(fun() -> try cast_late(Sup, Id, Request) catch _:_TooLate -> ok end end),
+            ok
+    end.
 
-cast_by_gate(Sup, Id, Request, Who) ->
-    Timeout = case Who of caller -> ?CAST_IN_CALLER_MS; courier -> ?CAST_TIMEOUT_MS end,
-    Cast = #request{sup = Sup, id = Id, what = {cast, Request}, until = until(Timeout)},
+%% It waits for the child as a call does, and leaves the cast with no gate. A gate would pass it on
+%% too late if the child starts on another member, after the requests that follow it.
+cast_late(Sup, Id, Request) ->
+    Until = until(?CAST_TIMEOUT_MS),
+    deliver_cast(#request{sup = Sup, id = Id, what = {late, Request}, until = Until}).
+
+%% Exits unless the cast has been delivered, or is dropped for good.
+deliver_cast(#request{sup = Sup, id = Id} = Cast) ->
     try
         supervisorring_last_calls:searching(fun() -> cast_to_known(Cast) end)
     catch
@@ -186,21 +199,20 @@ cast_by_gate(Sup, Id, Request, Who) ->
             ok;
         exit:{{not_started, Reason}, _} ->
             logger:warning("supervisorring: a cast to ~tP of ~tp is dropped: ~tP",
-                           [Id, 10, Sup, Reason, 20]);
-        exit:_NotNow ->
-            Late = Cast#request{until = until(?CAST_TIMEOUT_MS), what = {late, Request}},
-            Search = fun() -> try search(Late) catch _:_TooLate -> ok end end,
-            %% A courier waits itself, or the casts behind this one would overtake it.
-            _ = case Who of caller -> spawn(Search); courier -> Search() end,
-            ok
+                           [Id, 10, Sup, Reason, 20])
     end.
 
 %% The gate beside a cached instance says so if the child is elsewhere by now.
-cast_to_known(#request{sup = Sup, id = Id} = Cast) ->
+cast_to_known(#request{sup = Sup, id = Id, what = {How, _}} = Cast) ->
     Pid = supervisorring_places:pid({Sup, Id}),
     case is_pid(Pid) andalso is_up(node(Pid), Cast) of
-        true -> cast_at_gate(node(Pid), Cast, fun find/1);
-        false -> find(Cast)
+        true ->
+            case How =:= late andalso has_gate(Sup, node(Pid)) of
+                true -> enter(node(Pid), make_ref(), Cast);
+                false -> cast_at_gate(node(Pid), Cast, fun find/1)
+            end;
+        false ->
+            find(Cast)
     end.
 
 is_up(Node, Request) ->
@@ -345,10 +357,10 @@ place_at(Owner, #request{sup = Sup, id = Id, until = Until}) ->
         _ -> place(Sup, Id, Until)
     end.
 
-go({gate, Node}, #request{what = {call, _}} = Request) ->
-    enter(Node, make_ref(), Request);
-go({gate, Node}, Request) ->
+go({gate, Node}, #request{what = {cast, _}} = Request) ->
     cast_at_gate(Node, Request, fun again/1);
+go({gate, Node}, Request) ->
+    enter(Node, make_ref(), Request);
 go({pid, Pid}, #request{what = {call, _}} = Request) ->
     to_process(Pid, Request, fun() -> ok end);
 %% A cast to the process itself would be lost if that has been handed off and has ended meanwhile.

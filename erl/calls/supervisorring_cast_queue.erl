@@ -12,7 +12,7 @@
                 count = 0 :: non_neg_integer(),
                 courier = none :: none | pid()}).
 
-%% Delivers one cast, and waits until a gate has it.
+%% Delivers one cast, and waits until it is on its way to an instance.
 -type deliver() :: fun((Request :: term()) -> ok).
 
 %% Creates the table for the calling process.

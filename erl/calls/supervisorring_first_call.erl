@@ -28,7 +28,10 @@ call(Owner, Age, {Sup, Id} = Key, Request, Timeout) ->
     end,
     try supervisorring_step:run(Owner, Relay, Timeout, [down]) of
         {ok, Outcome} -> supervisorring_liveness:replied(Owner), Outcome;
-        {error, Why} -> exit({Why, {supervisorring, call, []}})
+        {error, Why} ->
+            %% The owner may have been given up before the copy could be renewed.
+            supervisorring_owners:distrust(Sup),
+            exit({Why, {supervisorring, call, []}})
     catch
         error:{exception, undef, _} -> {unsent, no_relay};
         %% No process was spawned. The request by itself shows why.

@@ -5,7 +5,7 @@
 %% cnode/api/calls/owner_guesses.h is the same in C++.
 -module(supervisorring_owners).
 
--export([new/0, guess/2, find/3, has_gate/2]).
+-export([new/0, guess/2, find/3, distrust/1, has_gate/2]).
 
 -record(ring, {answer :: answer(),
                format :: supervisorring_ring:format(),
@@ -30,18 +30,25 @@ new() ->
 %% since it may have been fenced long ago.
 -spec guess(supervisorring:sup(), supervisorring:id()) -> {fresh | stale, node()} | none.
 guess(Sup, Id) ->
-    case {owner(Sup, Id), is_fresh(Sup)} of
-        {undecided, _} -> none;
-        {Owner, true} -> {fresh, Owner};
-        {Owner, false} -> {stale, Owner}
+    case {age(Sup), owner(Sup, Id)} of
+        {Age, Owner} when Age =:= none; Owner =:= undecided -> none;
+        Guess -> Guess
     end.
 
 %% Returns a connected member by a fresh copy, which takes a round trip at most once a second.
 -spec find(supervisorring:sup(), supervisorring:id(), timeout()) -> node() | undecided.
 find(Sup, Id, Timeout) ->
-    case ets:whereis(?MODULE) =/= undefined andalso (is_fresh(Sup) orelse renew(Sup, Timeout)) of
+    case ets:whereis(?MODULE) =/= undefined andalso
+             (age(Sup) =:= fresh orelse renew(Sup, Timeout)) of
         true -> owner(Sup, Id);
         false -> undecided
+    end.
+
+%% A guess has led nowhere, so the copy is renewed before it is used again.
+-spec distrust(supervisorring:sup()) -> ok.
+distrust(Sup) ->
+    try ets:delete(?MODULE, Sup) of true -> ok
+    catch error:badarg -> ok
     end.
 
 -spec has_gate(supervisorring:sup(), node()) -> boolean().
@@ -52,9 +59,12 @@ has_gate(Sup, Node) ->
     end.
 
 %% A client that has not started the application has no table.
-is_fresh(Sup) ->
-    try now_ms() - ets:lookup_element(?MODULE, Sup, 2) < ?FRESH_MS
-    catch error:badarg -> false
+age(Sup) ->
+    try now_ms() - ets:lookup_element(?MODULE, Sup, 2) of
+        Ms when Ms < ?FRESH_MS -> fresh;
+        _ -> stale
+    catch
+        error:badarg -> none
     end.
 
 renew(Sup, Timeout) ->

@@ -35,7 +35,7 @@ class OwnerGuesses {
   struct Copy {
     Term answer;
     std::shared_ptr<const Ring> ring;  // It is null if the host has given none.
-    HashFormat format{};
+    HashFormat format = HashFormat::minor_version_2;
     Instant renew_at{};
 
     void take(const Term& of_host);

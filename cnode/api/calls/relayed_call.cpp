@@ -38,7 +38,7 @@ void activate_and_call(ProcessContext& context, const RelayArguments& relayed,
     if (!value.is_tagged("ok", 2) || !value[1].is_pid()) return done(unsent_outcome(atom("again")));
 
     // Only the caller's own node would notice that another member has been declared down.
-    const Term pid = value[1];
+    const Term& pid = value[1];
     if (pid.node() != own.node_name()) return done(unsent_outcome(atom("none")));
 
     const Duration left = std::max(Duration{}, deadline - own.time().now);

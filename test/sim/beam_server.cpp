@@ -1,4 +1,4 @@
-// A counter as a server on demand on a BEAM, as in supervisorring_server.erl.
+// A counter as a server on demand on a BEAM, as in supervisorring_front.erl.
 #include <algorithm>
 
 #include "beam_child.h"

@@ -1,6 +1,6 @@
 // ServerFront: the front of docs/internals/servers.md for a C++ worker. It runs in the child's
 // process on the node's thread, so it admits, saves and replies while a callback runs.
-// erl/server/supervisorring_server.erl does the same for a module.
+// erl/server/supervisorring_front.erl does the same for a module.
 #pragma once
 
 #include <cstdint>

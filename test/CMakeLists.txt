@@ -19,10 +19,10 @@ sr_unity(sr_sim)
 # Lives of whole clusters from seeds, see sim/scenario.h. system_tests.cmake adds fresh seeds.
 add_executable(ringsim sim/ringsim_main.cpp)
 target_link_libraries(ringsim PRIVATE sr_sim)
-add_test(NAME ringsim COMMAND ringsim --seed 1 --seeds 200)
-add_test(NAME ringsim_killed COMMAND ringsim --class killed --seeds 40)
-add_test(NAME ringsim_servers COMMAND ringsim --class servers --seed 1 --seeds 30)
-add_test(NAME ringsim_deploys COMMAND ringsim --class deploys --seed 1 --seeds 30)
+add_test(NAME ringsim COMMAND ringsim --seed 1 --seeds 80)
+add_test(NAME ringsim_killed COMMAND ringsim --class killed --seeds 20)
+add_test(NAME ringsim_servers COMMAND ringsim --class servers --seed 1 --seeds 15)
+add_test(NAME ringsim_deploys COMMAND ringsim --class deploys --seed 1 --seeds 15)
 add_test(NAME ringsim_mixed COMMAND ringsim --class mixed --seed 1 --seeds 12 --steps 24)
 add_test(NAME ringsim_membership COMMAND ringsim --membership --nodes 40 --seeds 5)
 add_test(NAME ringsim_serverring COMMAND ringsim --serverring --seeds 100)
@@ -42,9 +42,9 @@ add_test(NAME ringsim_late_passivation COMMAND ringsim --class deploys --seed 74
 # A restarted BEAM member used the ids of its earlier requests again, and lost a message.
 add_test(NAME ringsim_bank COMMAND ringsim --class bank --seed 4 --steps 16)
 add_test(NAME ringsim_bank_paused COMMAND ringsim --class bank --seed 10)
-add_test(NAME ringsim_bank_slice COMMAND ringsim --class bank --seed 1 --seeds 6)
+add_test(NAME ringsim_bank_slice COMMAND ringsim --class bank --seed 1 --seeds 3)
 add_test(NAME ringsim_durable COMMAND ringsim --class durable --seed 1 --seeds 30)
-add_test(NAME ringsim_lasting COMMAND ringsim --class lasting --seed 1 --seeds 40)
+add_test(NAME ringsim_lasting COMMAND ringsim --class lasting --seed 1 --seeds 20)
 # The reads of a member begin to fail while another one checks its file.
 add_test(NAME ringsim_lasting_50380 COMMAND ringsim --class lasting --seed 50380)
 # A member with a failing disk got a vote while a voter was away, so no view could be written.

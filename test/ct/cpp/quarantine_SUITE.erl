@@ -50,6 +50,8 @@ a_first_start_kills_one_node(Config) -> first_start_kills_one(Config, #{}, []).
 
 a_first_start_kills_one_node_with_postgres(Config) ->
     Url = postgres_kit:url(postgres_kit:start("database")),
+    %% For so long after the server's start, a dead node keeps its claims against a deletion.
+    timer:sleep(5000),
     first_start_kills_one(Config, #{store => Url}, ["--store", Url]).
 
 first_start_kills_one(Config, Env, Args) ->

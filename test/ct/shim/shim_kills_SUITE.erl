@@ -70,7 +70,7 @@ victim(watcher) ->
 %% A child that does not answer holds up its handoff, and so keeps its guard alive.
 victim(guard) ->
     Child = hd(local_children()),
-    true = erlang:suspend_process(Child),
+    suspend(Child),
     ok = supervisorring:drain(),
     Guards = fun() ->
         [Pid || Pid <- running(supervisorring_transfer),
@@ -94,7 +94,7 @@ a_restart_waits_for_orphans(_Config) ->
         {ok, _} = supervisorring:start_child(rooms, count_child:spec(1)),
         [begin
              Orphan = whereis(Name),
-             true = erlang:suspend_process(Orphan),
+             suspend(Orphan),
              exit(element(2, process_info(Orphan, parent)), kill),
              timer:sleep(100),
              true = erlang:resume_process(Orphan),
@@ -117,6 +117,13 @@ supervisors_stop_with_the_application(_Config) ->
         start_tree(),
         ?assertEqual(2, supervisorring:call(tallies, 1, {add, 1}, 20000))
     end).
+
+%% OTP 25 raises an error if the process is on a dirty scheduler, and suspends it when it returns.
+suspend(Pid) ->
+    try true = erlang:suspend_process(Pid)
+    catch error:internal_error ->
+        eventually(fun() -> process_info(Pid, status) end, {status, suspended}, 5000)
+    end.
 
 start_tree() ->
     Sups = [[{name, tallies}, {on_demand, tally_server}],

@@ -55,6 +55,11 @@ class SimStateDisk final : public SlowDisk, public store::MemoryDisk {
     begin_read();
     MemoryDisk::side_rows_from(id, visit);
   }
+  void side_rows_before(const store::SideRowId& id,
+                        const Visit<store::StoredSideRow>& visit) override {
+    begin_read();
+    MemoryDisk::side_rows_before(id, visit);
+  }
 
   store::Soundness verify() override {
     return reads_fail_ ? store::Soundness::corrupt : store::Soundness::sound;

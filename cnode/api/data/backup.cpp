@@ -214,8 +214,10 @@ void change_pause(ProcessContext& context, const BackupParts& parts, const Term&
 void read_state(ProcessContext& context, const BackupParts& parts, const Term& request,
                 const RpcDone& done) {
   const StoreProxy proxy{parts.supervisors, parts.views, parts.stores};
-  if (!proxy.ask(context, request[1], "store", {request}, to_operator(done)))
-    parts.stores.store.read(context, {request[1], request[2]}, answer_as_term(to_operator(done)));
+  if (proxy.ask(context, request[1], "store", {request}, to_operator(done))) return;
+  const store::WithLazyRows with_lazy{request[0].is_atom("read_with_rows")};
+  parts.stores.store.read(context, {request[1], request[2]}, with_lazy,
+                          answer_as_term(to_operator(done)));
 }
 
 Term remove_by_force(ProcessContext& context, const BackupParts& parts, const Term& node) {
@@ -239,7 +241,8 @@ void serve_store_request(ProcessContext& context, BackupSteps& steps, const Term
   if (request.is_tagged("erase", 2) && request[1].is_proper_list())
     return erase_states(context, parts, request[1], done);
   if (request.is_tagged("deliveries", 2)) return change_pause(context, parts, request[1], done);
-  if (request.is_tagged("read", 3)) return read_state(context, parts, request, done);
+  if (request.is_tagged("read", 3) || request.is_tagged("read_with_rows", 3))
+    return read_state(context, parts, request, done);
   if (request.is_tagged("delete", 3))
     return parts.unowned.remove(context, {request[1], request[2]},
                                 answer_as_term(to_operator(done)));

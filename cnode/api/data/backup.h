@@ -11,6 +11,7 @@
 //   {deliveries, pause | resume}   ok, see api/data/delivery_pause.h
 //   {restore, quiet}               ok once that pause has taken effect on all members
 //   {read, Supervisor, Id}         as Store::read(), for `ringnode show`
+//   {read_with_rows, Supervisor, Id}    the same with the lazy rows, for `ringnode export`
 //   {delete, Supervisor, Id}       ok, for a child of a supervisor that no member runs
 //   {messages, Supervisor, _}      see api/data/message_requests.h
 //   restart_stale                  ok. Instances whose state was imported start again from it

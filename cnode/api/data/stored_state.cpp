@@ -5,6 +5,15 @@
 
 namespace supervisorring {
 
+std::int64_t row_bytes_in(const Term& record) {
+  if (!server::is_record(record) || !record[5].is_map()) return 0;
+  const Term* const mark = record[5].find(server::kRowsMark);
+  if (mark == nullptr || !mark->is_tuple(2)) return 0;
+
+  const Term& result = (*mark)[1];
+  return result.is_tagged("ok", 2) ? result[1].as_int64().value_or(0) : 0;
+}
+
 Result<std::optional<StoredState>> stored_state_in(const Term& content) {
   if (!content.is_binary())
     return Error{content.is_tagged("error", 2) ? content[1].as_text().value_or("?") : "no state"};
@@ -18,7 +27,7 @@ Result<std::optional<StoredState>> stored_state_in(const Term& content) {
   }
   const Term& entries = (*saved)[5];
   if (entries.is_map() && entries.find(server::kDeletedMark)) return std::optional<StoredState>();
-  return std::optional(StoredState{(*saved)[2], (*saved)[3]});
+  return std::optional(StoredState{(*saved)[2], (*saved)[3], row_bytes_in(*saved)});
 }
 
 // The search spares nearly all states their decoding.

@@ -1,6 +1,7 @@
 // The user's state in what the store has of a server or a checkpoint.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 
 #include "supervisorring/result.h"
@@ -10,7 +11,11 @@ namespace supervisorring {
 
 struct StoredState {
   Term version, state;
+  std::int64_t row_bytes = 0;
 };
+
+// Returns how much a server's rows count toward their limit, or 0 for anything but its record.
+std::int64_t row_bytes_in(const Term& record);
 
 // `content` is as in a page of StateScan::read(). Returns nullopt for a server that has deleted
 // itself, or has saved only replies. erl/api/supervisorring_stored.erl does the same on a BEAM.

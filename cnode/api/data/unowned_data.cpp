@@ -137,7 +137,7 @@ void UnownedData::edit_messages(ProcessContext& context, const ChildKey& child, 
   const auto written = [then](ProcessContext& in, const StoreResult& result) {
     then(in, result ? atom("done") : unowned_edit_failure(result));
   };
-  stores_.store.read(context, child, [=, this](ProcessContext& in, const StoreResult& read) {
+  const auto edit = [=, this](ProcessContext& in, const StoreResult& read) {
     if (!read) return written(in, read);
     if (!is_unowned(child.supervisor)) return written(in, not_unowned());
     if (read.value().is_nil()) return then(in, atom("stale"));
@@ -150,7 +150,9 @@ void UnownedData::edit_messages(ProcessContext& context, const ChildKey& child, 
       const BackupRecord record = with_rows_of(table, child, read.value());
       stores_.store.import(in, {&record, 1}, Store::Overwrite::yes, written);
     } catch (const BadTerm& error) { written(in, StoreResult::permanent(error.what())); }
-  });
+  };
+  // The import replaces all side rows.
+  stores_.store.read(context, child, store::WithLazyRows::yes, edit);
 }
 
 }  // namespace supervisorring

@@ -324,6 +324,10 @@ void define_supervisorring(Node& node, const State& state) {
     state->stores.store.restore(ctx, {a[0], a[1]}, role_of(a[2]), a[3],
                                 to_store_answer(std::move(done)));
   });
+  define("read_rows", 4, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    state->committer.read_rows(ctx, {a[0], a[1]}, role_of(a[2]), a[3],
+                               to_store_answer(std::move(done)));
+  });
   define("claim_epoch", 3, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     state->stores.store.claim_epoch(ctx, {a[0], a[1]}, role_of(a[2]),
                                     to_store_answer(std::move(done)));

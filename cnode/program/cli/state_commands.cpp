@@ -9,6 +9,8 @@
 #include "program/cli/admin_client.h"
 #include "program/cli/command_files.h"
 #include "program/cli/export_json.h"
+#include "storage/interface/row_format.h"
+#include "storage/interface/store.h"
 #include "supervisorring/external_format.h"
 #include "worker/server/server_protocol.h"
 
@@ -43,15 +45,61 @@ void for_each_stored(const AdminOptions& options, const char* function, const Te
   }
 }
 
-std::string json_line(const Term& id, const StoredState& saved) {
+Result<std::string> json_of_rows(const std::vector<store::SideRow>& side_rows) {
+  std::string rows;
+  for (const store::SideRow& side_row : side_rows) {
+    if (!store::is_lazy_row(side_row.name)) continue;
+    const auto key = row_format::key_in(side_row.name);
+    const auto row = row_format::decode(side_row.bytes);
+    if (!key || !row) return Error{row ? "a row has an unknown format" : row.error()};
+
+    rows += rows.empty() ? R"({"collection":)" : R"(,{"collection":)";
+    append_json(key->collection, rows);
+    rows += R"(,"key":)";
+    append_json(key->key, rows);
+    rows += R"(,"version":)";
+    append_json(row->version, rows);
+    rows += R"(,"value":)";
+    append_json(row->value, rows);
+    rows += '}';
+  }
+  return rows;
+}
+
+std::string json_line(const Term& id, const StoredState& saved, const std::string& rows) {
   std::string line = R"({"id":)";
   append_json(id, line);
   line += R"(,"version":)";
   append_json(saved.version, line);
   line += R"(,"state":)";
   append_json(saved.state, line);
+  if (!rows.empty()) line += R"(,"rows":[)" + rows + ']';
   line += "}\n";
   return line;
+}
+
+// Returns the line of an entry of a page, which is empty if it has no state. A page has no rows,
+// so a server with rows is read again, and its line then shows one instant.
+Result<std::string> export_line(const AdminOptions& options, const Term& supervisor,
+                                const Term& entry) {
+  const Term &id = entry[0], &content = entry[1];
+  auto saved = stored_state_in(content);
+  Result<std::string> rows = std::string();
+
+  if (saved && *saved && (*saved)->row_bytes > 0) {
+    try {
+      EiClient client = admin::client_for(options, supervisor);
+      const Term request = tuple(atom("read_with_rows"), supervisor, id);
+      const Term whole = admin::ask_node(client, options, "store", {request})[1];
+      if (whole.is_nil()) return std::string();
+      saved = stored_state_in(whole[0]);
+      rows = json_of_rows(side_rows_in(whole[1]).value());
+    } catch (const admin::Refusal& refusal) { return Error{refusal.why}; }
+  }
+
+  if (!saved) return Error{saved.error()};
+  if (!rows) return rows;
+  return *saved ? json_line(id, **saved, *rows) : std::string();
 }
 
 void print_saved(BytesView bytes, std::size_t side_rows, std::ostream& out) {
@@ -63,6 +111,7 @@ void print_saved(BytesView bytes, std::size_t side_rows, std::ostream& out) {
   else
     out << "version   " << to_text((*state)[2]) << "\nstate     "
         << to_text((*state)[3], kShownTermBytes) << '\n';
+  if (state && row_bytes_in(*state) > 0) out << "row bytes " << row_bytes_in(*state) << '\n';
 }
 
 }  // namespace
@@ -107,12 +156,12 @@ ExitStatus export_states(const AdminOptions& options, const std::string& supervi
     OutputFile file(path);
     std::size_t states = 0, skipped = 0;
     for_each_stored(options, "states_page", name, [&](const Term& entry) {
-      const auto saved = stored_state_in(entry[1]);
-      if (!saved) {
-        errors << to_text(entry[0], 300) << ": " << saved.error() << '\n';
+      const Result<std::string> line = export_line(options, name, entry);
+      if (!line) {
+        errors << to_text(entry[0], 300) << ": " << line.error() << '\n';
         ++skipped;
-      } else if (*saved) {
-        file.write(json_line(entry[0], **saved));
+      } else if (!line->empty()) {
+        file.write(*line);
         ++states;
       }
     });

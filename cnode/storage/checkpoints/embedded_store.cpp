@@ -28,9 +28,32 @@ std::vector<std::string> splice_rows_of(store::Replica& replica, const store::Re
   if (!version.side_rows.exist() || !version.value || version.value->size > spliced::kMaxHeadBytes)
     return {};
   if (version.value->bytes) return spliced::row_names_of(*version.value);
-  const store::Record loaded = replica.load(record);
+  const store::Record loaded = replica.load(record, store::WithLazyRows::no);
   const store::Version* const found = loaded.find(version.dot);
   return found ? spliced::row_names_of(*found->value) : std::vector<std::string>();
+}
+
+bool has_lazy_rows(store::Replica& replica, const store::Record& record) {
+  const store::RowRange first{store::kLazyRows, store::kLazyRowsEnd, {}, 1};
+  return std::ranges::any_of(record.versions, [&](const store::Version& version) {
+    const auto rows = replica.side_rows(record.key, version, first);
+    return !rows || !rows->empty();
+  });
+}
+
+// Lets the write begin a new branch with the other side rows of its base, so that no replica needs
+// the names of the lazy ones. Returns false if the base is damaged.
+bool drop_lazy_rows(store::Replica& replica, const store::Record& record, store::Write& write) {
+  const store::Record loaded = replica.load(record, store::WithLazyRows::no);
+  const store::Version* const base = loaded.find(*std::exchange(write.base, std::nullopt));
+  if (!base || base->damaged) return false;
+
+  Commit whole;
+  if (base->side_rows.all) whole.edits.put = *base->side_rows.all;
+  whole.append({.state = {}, .edits = std::move(write.edits)});
+  write.edits = {.put = std::move(whole.edits.put)};
+  write.needs_sync = std::ranges::any_of(write.edits.put, is_message_or_receipt);
+  return true;
 }
 
 StoreResult restore_answer(const store::Key& key, const store::Version* stored) {
@@ -172,7 +195,7 @@ Result<store::Sequence> EmbeddedStore::claim_parts(ProcessContext& context, cons
     if (record->key.part == kEpochPart || record->versions.empty() ||
         highest_epoch(record->versions) >= epoch)
       continue;
-    const store::Record loaded = replica().load(*record);
+    const store::Record loaded = replica().load(*record, store::WithLazyRows::no);
     if (loaded.lost || to_restore(loaded.versions, {}, Consistency::fenced)->damaged) continue;
     const auto dot = claim(context, child, Role::holder, loaded, epoch);
     if (!dot) return Error{dot.error()};
@@ -207,10 +230,11 @@ void EmbeddedStore::restore(ProcessContext& context, const ChildKey& key, Role r
                child_holders_.excusing(child, role, std::move(then)));
 }
 
-void EmbeddedStore::read(ProcessContext& context, const ChildKey& child, Answer then) {
+void EmbeddedStore::read(ProcessContext& context, const ChildKey& child,
+                         store::WithLazyRows with_lazy, Answer then) {
   const store::Key key{stored_name(child), {}};
-  const auto read_now = [this, key](ProcessContext& in, const Answer& answer) {
-    const store::Record record = replica().load(*replica().find(key));
+  const auto read_now = [this, key, with_lazy](ProcessContext& in, const Answer& answer) {
+    const store::Record record = replica().load(*replica().find(key), with_lazy);
     if (record.is_damaged()) answer(in, StoreResult::permanent(describe_key(key) + " is damaged"));
     else answer(in, restore_answer(key, to_restore(record.versions, {}, consistency())));
   };
@@ -227,7 +251,8 @@ void EmbeddedStore::restore_part(ProcessContext& context, const Child& child, Ro
 
 void EmbeddedStore::restore_now(ProcessContext& context, const Child& child, Role role,
                                 const Part& part, const Answer& then) {
-  const store::Record record = replica().load(*replica().find({child.name, part}));
+  const store::Record record =
+      replica().load(*replica().find({child.name, part}), store::WithLazyRows::no);
   Holding& own = holding(child, role);
   const Basis preferred = holder(child).basis(part);
   const store::Version* version = own.shadow ? diverged_from(record.versions, preferred) : nullptr;
@@ -283,6 +308,36 @@ void EmbeddedStore::claim_restored(ProcessContext& context, const Child& child,
   };
   if (last) records_.await(context, *last, claimed);
   else claimed(context, StoreResult::permanent(last.error()));
+}
+
+// ---- lazy rows -------------------------------------------------------------------------------
+
+void EmbeddedStore::read_rows(ProcessContext& context, const ChildKey& child, Role role,
+                              const store::RowQuery& query, Answer then) {
+  read_rows(context, child, role, query, Repaired::no,
+            child_holders_.excusing(child, role, std::move(then)));
+}
+
+// Only the version that the instance's next write continues has the rows that fit its state.
+void EmbeddedStore::read_rows(ProcessContext& context, const Child& child, Role role,
+                              const store::RowQuery& query, Repaired repaired, Answer then) {
+  const Run read_now = [=, this](ProcessContext& in, const Answer& answer) {
+    const store::RecordPtr record = replica().find({child.name, {}});
+    const Basis& basis = holding(child, role).basis({});
+    const store::Version* const version = to_continue(record->versions, basis, consistency());
+    if (!version && !record->lost)
+      return answer(in, has_state(*record) ? StoreError::superseded : StoreResult::ok(Term()));
+
+    const auto rows = version ? replica().side_rows(record->key, *version, query) : Error{};
+    if (rows) return answer(in, StoreResult::ok(side_rows_term(*rows)));
+    if (repaired == Repaired::yes)
+      return answer(in, StoreResult::permanent(describe_key(record->key) + " is damaged"));
+    records_.repair(in, record->key, [=, this](ProcessContext& own, const StoreResult& result) {
+      if (result) read_rows(own, child, role, query, Repaired::yes, answer);
+      else answer(own, result);
+    });
+  };
+  for_instance(context, child, role, kStoreTimeout, std::move(then), read_now);
 }
 
 // ---- epochs ----------------------------------------------------------------------------------
@@ -415,6 +470,9 @@ void EmbeddedStore::write(ProcessContext& context, const Child& child, const Par
   if (how == Consistency::branching) write.replaces = basis;
   const store::Version* const base = to_continue(versions, basis, how);
   if (base) write.base = base->dot;
+  // The branch of a stale instance has no side rows, and a merge may keep that one.
+  else if (may_branch && has_lazy_rows(replica(), *record))
+    return then(context, StoreError::superseded);
   if (const auto predecessor = spliced::predecessor_of(value.state)) {
     if (!base || !base->value || base->value->checksum != *predecessor)
       return then(context, StoreError::needs_whole);
@@ -422,6 +480,8 @@ void EmbeddedStore::write(ProcessContext& context, const Child& child, const Par
     std::ranges::move(splice_rows_of(replica(), *record, *base),
                       std::back_inserter(write.edits.erase));
   }
+  if (value.erases_lazy_rows && base && !drop_lazy_rows(replica(), *record, write))
+    return then(context, StoreResult::permanent(describe_key(record->key) + " is damaged"));
   keep_writer();
   const auto dot = records_.write(context, std::move(write));
   if (!dot) return then(context, StoreResult::permanent(dot.error()));
@@ -750,7 +810,8 @@ void EmbeddedStore::discard(ProcessContext& context, const ChildKey& child, cons
 
 Result<Term> EmbeddedStore::diverged_state(const ChildKey& key) {
   const Child child(key);
-  const store::Record record = replica().load(*replica().find({child.name, {}}));
+  const store::Record record =
+      replica().load(*replica().find({child.name, {}}), store::WithLazyRows::no);
   if (record.lost) return Error{"its saved state is damaged"};
   const store::Version* const version = diverged_from(record.versions, holder(child).basis({}));
   holding(child, Role::holder).merges({}, version);

@@ -54,6 +54,7 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
 
   void look(ProcessContext&, const ChildKey&, Role, Answer) override;
   void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) override;
+  void read_rows(ProcessContext&, const ChildKey&, Role, const store::RowQuery&, Answer) override;
   void commit(ProcessContext&, const ChildKey&, Role, const Term& part, Commit, Answer) override;
   void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) override;
 
@@ -66,7 +67,7 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   void discard(ProcessContext&, const ChildKey&, const Term& lineage) override;
   Result<Term> diverged_state(const ChildKey&) override;
   void remove(ProcessContext&, const ChildKey&, Answer) override;
-  void read(ProcessContext&, const ChildKey&, Answer) override;
+  void read(ProcessContext&, const ChildKey&, store::WithLazyRows, Answer) override;
   void due(ProcessContext&, store::DueTime, const store::DueRow&, std::size_t, DuePage) override;
   std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
 
@@ -130,6 +131,8 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   void restore_again(ProcessContext&, const Child&, Role, const Part&, const Answer&);
   void claim_restored(ProcessContext&, const Child&, const store::Record&,
                       const StoreResult& restored, const Answer&);
+  enum class Repaired : bool { no, yes };
+  void read_rows(ProcessContext&, const Child&, Role, const store::RowQuery&, Repaired, Answer);
   Role role_of(const Child&, Claimant) const;
   void claim_epoch_of(ProcessContext&, const Child&, Claimant, Answer);
   void claim_epoch_now(ProcessContext&, const Child&, Claimant, const Answer&);

@@ -66,6 +66,8 @@ class Disk {
   virtual void rows_after(Position, const Visit<Row>&) = 0;
   virtual std::shared_ptr<const std::string> body(Position) = 0;
   virtual void side_rows_from(const SideRowId&, const Visit<StoredSideRow>&) = 0;
+  // Goes backward, and begins before that id.
+  virtual void side_rows_before(const SideRowId&, const Visit<StoredSideRow>&) = 0;
   virtual void due_after(const DueRow&, const Visit<DueRow>&) = 0;
 
   // Writes and syncs it atomically. A durable disk does so in the background, and its owner reports

@@ -20,6 +20,16 @@ SideRows after_edits(Table& table, const Key& key, SideRows rows, const SideRowE
   return rows;
 }
 
+bool side_rows_fit(Table& table, const Change& change) {
+  const SideRows& rows = change.version->side_rows;
+  if (rows.bytes <= kMaxSideRowBytes) return true;
+  if (rows.bytes > kMaxSideRowBytes + kMaxLazyRowBytes) return false;
+
+  const RowRange first_lazy{kLazyRows, kLazyRowsEnd, RowRange::Side::first, 1};
+  return std::ranges::any_of(change.edits.put, is_lazy_row, &SideRow::name) ||
+         (change.base && !table.side_rows(change.key, rows.branch, first_lazy).empty());
+}
+
 }  // namespace
 
 bool LocalCopy::has_seen(const Key& key, const Dot& dot) const {
@@ -46,20 +56,20 @@ void LocalCopy::put(const Record& old, Record record) {
   if (header().copy_state != CopyState::partial) changed_.push_back(old.key);
 }
 
-Record LocalCopy::inspect(const Record& stored, const Clock& known) {
+Record LocalCopy::inspect(const Record& stored, const Clock& known, WithLazyRows with_lazy) {
   Record record = stored;
   if (record.lost) record.seen = needed_by(record);
   const auto is_known = [&](const Version& version) { return known.covers(version.dot); };
   if (!std::ranges::all_of(record.versions, is_known)) table_.load_values(record);
   for (Version& version : record.versions) {
-    if (!is_known(version)) table_.load_side_rows(record.key, version);
+    if (!is_known(version)) table_.load_side_rows(record.key, version, with_lazy);
     else if (version.value) version.value->bytes = nullptr;
   }
   return record;
 }
 
-Record LocalCopy::load(const Record& stored, const Clock& known) {
-  Record record = inspect(stored, known);
+Record LocalCopy::load(const Record& stored, const Clock& known, WithLazyRows with_lazy) {
+  Record record = inspect(stored, known, with_lazy);
   if (record.is_damaged()) suspects_.push_back(record.key);
   return record;
 }
@@ -85,7 +95,7 @@ Result<Change> LocalCopy::write(const Dot& dot, Write write) {
     change.version =
         Version{dot, epoch, number, value,
                 after_edits(table_, change.key, base ? base->side_rows : SideRows{}, change.edits)};
-    if (change.version->side_rows.bytes > kMaxSideRowBytes)
+    if (!side_rows_fit(table_, change))
       return Error{"the side rows of the state exceed the limit of 64 MiB"};
   }
   if (!apply_to(*old, change)) return Error{"the side rows of the state are damaged"};

@@ -41,9 +41,9 @@ class LocalCopy {
   const Clock& clock() const { return header().clock; }
 
   // Returns the record with the values and side rows of the versions that `known` does not cover.
-  Record inspect(const Record&, const Clock& known = {});
+  Record inspect(const Record&, const Clock& known = {}, WithLazyRows = WithLazyRows::yes);
   // The same, and damage makes it a suspect.
-  Record load(const Record&, const Clock& known = {});
+  Record load(const Record&, const Clock& known = {}, WithLazyRows = WithLazyRows::yes);
 
   // ---- changes ---------------------------------------------------------------------------------
   // Applies a write of this member. Error: nothing has changed. REQUIRES: it is not partial.

@@ -27,6 +27,11 @@ void MemoryDisk::side_rows_from(const SideRowId& id, const Visit<StoredSideRow>&
   while (row != side_rows_.end() && visit(StoredSideRow(row->second))) ++row;
 }
 
+void MemoryDisk::side_rows_before(const SideRowId& id, const Visit<StoredSideRow>& visit) {
+  auto row = std::make_reverse_iterator(side_rows_.lower_bound(id));
+  while (row != side_rows_.rend() && visit(StoredSideRow(row->second))) ++row;
+}
+
 void MemoryDisk::due_after(const DueRow& cursor, const Visit<DueRow>& visit) {
   auto row = due_.upper_bound(cursor);
   while (row != due_.end() && visit(DueRow(*row))) ++row;

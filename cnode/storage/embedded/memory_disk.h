@@ -18,6 +18,7 @@ class MemoryDisk : public Disk {
     return rows_.at(position).body;
   }
   void side_rows_from(const SideRowId&, const Visit<StoredSideRow>&) override;
+  void side_rows_before(const SideRowId&, const Visit<StoredSideRow>&) override;
   void due_after(const DueRow&, const Visit<DueRow>&) override;
   void write(Transaction) override;
 

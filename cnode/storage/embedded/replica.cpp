@@ -59,10 +59,30 @@ RecordPtr Replica::find(const Key& key) {
   return attempt([&] { record = copy_.table().find(key); }) ? lost_record(key) : record;
 }
 
-Record Replica::load(const Record& stored) {
+Record Replica::load(const Record& stored, WithLazyRows with_lazy) {
   Record record;
-  if (attempt([&] { record = copy_.load(stored); })) return *lost_record(stored.key);
+  if (attempt([&] { record = copy_.load(stored, {}, with_lazy); })) return *lost_record(stored.key);
   return record;
+}
+
+Result<std::vector<SideRow>> Replica::side_rows(const Key& key, const Version& version,
+                                                const RowQuery& query) {
+  std::vector<SideRow> rows;
+  if (!version.side_rows.exist()) return rows;
+  if (version.damaged) return Error{"its side rows are damaged"};
+
+  const Dot& branch = version.side_rows.branch;
+  const auto error = attempt([&] {
+    if (const auto* const range = std::get_if<RowRange>(&query)) {
+      rows = copy_.table().side_rows(key, branch, *range);
+      return;
+    }
+    for (const std::string& name : std::get<std::vector<std::string>>(query))
+      if (auto row = copy_.table().side_row(key, branch, name)) rows.push_back(*std::move(row));
+    std::ranges::sort(rows, {}, &SideRow::name);
+  });
+  if (error) return *error;
+  return rows;
 }
 
 Result<Records> Replica::scan(const Key& first, std::size_t count) {

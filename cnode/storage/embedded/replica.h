@@ -35,7 +35,9 @@ class Replica {
   // These return the local copy, with tombstones. Pass a barrier first to read what has committed.
   Records group(const std::string& name);
   RecordPtr find(const Key&);
-  Record load(const Record&);
+  Record load(const Record&, WithLazyRows = WithLazyRows::yes);
+  // Returns those side rows of a current version, in the order of their names.
+  Result<std::vector<SideRow>> side_rows(const Key&, const Version&, const RowQuery&);
   Result<Records> scan(const Key& first, std::size_t count);
   // Returns the side rows after the cursor that are due by then, as far as they are on the disk.
   Result<std::vector<DueRow>> due(DueTime until, const DueRow& cursor, std::size_t count);

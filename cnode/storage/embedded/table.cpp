@@ -141,14 +141,67 @@ std::vector<StoredSideRow> Table::stored_side_rows(const Key& key, const std::st
   return rows;
 }
 
-void Table::load_side_rows(const Key& key, Version& version) {
-  if (!version.side_rows.exist() || version.damaged) return;
-  const std::string branch = branch_name(version.side_rows.branch);
+// It returns them in the order of their names. An empty `end` is the end of the branch.
+std::vector<StoredSideRow> Table::stored_side_rows(const Key& key, const Dot& branch,
+                                                   const RowRange& range) {
+  const SideRowId from{key, branch_name(branch), range.from};
+  const SideRowId end{key, range.end.empty() ? from.branch + '\0' : from.branch, range.end};
+  if (end <= from) return {};
+  const bool is_last = range.side == RowRange::Side::last;
+
+  std::vector<StoredSideRow> rows;
+  const auto take = [&](StoredSideRow&& row) {
+    if (row.id < from || row.id >= end) return false;
+    if (!unwritten_side_rows_.contains(row.id)) rows.push_back(std::move(row));
+    return rows.size() < range.count;
+  };
+  if (is_last) disk_.side_rows_before(end, take);
+  else disk_.side_rows_from(from, take);
+
+  const auto take_unwritten = [&](auto next, auto stop) {
+    for (std::size_t left = range.count; left > 0 && next != stop; ++next) {
+      if (next->second.row.sealed.empty()) continue;
+      rows.push_back(next->second.row);
+      --left;
+    }
+  };
+  const auto first = unwritten_side_rows_.lower_bound(from);
+  const auto past = unwritten_side_rows_.lower_bound(end);
+  if (is_last) take_unwritten(std::make_reverse_iterator(past), std::make_reverse_iterator(first));
+  else take_unwritten(first, past);
+
+  std::ranges::sort(
+      rows, {}, [](const StoredSideRow& row) -> auto& { return row.id.name; });
+  if (rows.size() > range.count && is_last)
+    rows.erase(rows.begin(), rows.end() - static_cast<std::ptrdiff_t>(range.count));
+  if (rows.size() > range.count) rows.resize(range.count);
+  return rows;
+}
+
+std::vector<SideRow> Table::side_rows(const Key& key, const Dot& branch, const RowRange& range) {
   std::vector<SideRow> rows;
-  for (const StoredSideRow& stored : stored_side_rows(key, &branch))
+  for (const StoredSideRow& stored : stored_side_rows(key, branch, range)) {
+    auto row = from_stored(stored);
+    if (!row) throw DiskError{"a side row has a wrong checksum"};
+    rows.push_back(*std::move(row));
+  }
+  return rows;
+}
+
+void Table::load_side_rows(const Key& key, Version& version, WithLazyRows with_lazy) {
+  if (!version.side_rows.exist() || version.damaged) return;
+  const Dot& branch = version.side_rows.branch;
+  const auto between = [&](const char* from, const char* end, std::size_t count) {
+    return stored_side_rows(key, branch, {from, end, RowRange::Side::first, count});
+  };
+  const bool skips = with_lazy == WithLazyRows::no && !between(kLazyRows, kLazyRowsEnd, 1).empty();
+  std::vector<StoredSideRow> found = between("", skips ? kLazyRows : "", SIZE_MAX);
+  if (skips) std::ranges::move(between(kLazyRowsEnd, "", SIZE_MAX), std::back_inserter(found));
+
+  std::vector<SideRow> rows;
+  for (const StoredSideRow& stored : found)
     if (auto row = from_stored(stored)) rows.push_back(*std::move(row));
-  std::ranges::sort(rows, {}, &SideRow::name);
-  if (!version.side_rows.match(rows)) version.damaged = true;
+  if (skips ? rows.size() < found.size() : !version.side_rows.match(rows)) version.damaged = true;
   else version.side_rows.all = std::make_shared<const std::vector<SideRow>>(std::move(rows));
 }
 

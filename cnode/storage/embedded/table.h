@@ -36,9 +36,12 @@ class Table {
   Records after(Position, std::size_t count);
   // These mark the versions that they find damaged. REQUIRES: the record is current.
   void load_values(Record&);
-  void load_side_rows(const Key&, Version&);
-  // A damaged row is an error.
+  // Without the lazy rows of a version, its digest cannot show that another row is missing.
+  void load_side_rows(const Key&, Version&, WithLazyRows = WithLazyRows::yes);
+  // For these, a damaged row is an error.
   std::optional<SideRow> side_row(const Key&, const Dot& branch, const std::string& name);
+  // Returns them in the order of their names.
+  std::vector<SideRow> side_rows(const Key&, const Dot& branch, const RowRange&);
 
   // ---- writing ---------------------------------------------------------------------------------
   // Replaces `old`, which is current. Versions that come with their side rows get a new branch.
@@ -66,6 +69,7 @@ class Table {
   template <class Wanted>
   Records read_while(const Key& first, Wanted);
   std::vector<StoredSideRow> stored_side_rows(const Key&, const std::string* branch);
+  std::vector<StoredSideRow> stored_side_rows(const Key&, const Dot& branch, const RowRange&);
   std::vector<StoredSideRow> unused_side_rows(const Record& old, const Record&);
   void put_side_row(StoredSideRow);
   void count(const Record& old, const Record&);

@@ -1,5 +1,7 @@
 #include "storage/interface/store.h"
 
+#include <unordered_set>
+
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {
@@ -11,10 +13,14 @@ Result<Term> decode_state(BytesView bytes) {
 
 void Commit::append(Commit later) {
   state = std::move(later.state);
-  for (std::string& name : later.edits.erase) {
-    std::erase_if(edits.put, [&](const store::SideRow& row) { return row.name == name; });
-    edits.erase.push_back(std::move(name));
-  }
+  erases_lazy_rows = erases_lazy_rows || later.erases_lazy_rows;
+
+  const std::unordered_set<std::string_view> erased(later.edits.erase.begin(),
+                                                    later.edits.erase.end());
+  std::erase_if(edits.put, [&](const store::SideRow& row) {
+    return erased.contains(row.name) || (later.erases_lazy_rows && store::is_lazy_row(row.name));
+  });
+  for (std::string& name : later.edits.erase) edits.erase.push_back(std::move(name));
   for (store::SideRow& row : later.edits.put) edits.put.push_back(std::move(row));
 }
 
@@ -44,9 +50,32 @@ std::optional<Commit> commit_in(const Term& bytes, const Term& edits) {
   Commit commit{store::Value::of(Bytes(bytes.bytes())), {{}, *std::move(rows)}};
   for (const Term& name : edits[0].elements()) {
     if (!name.is_binary()) return std::nullopt;
-    commit.edits.erase.emplace_back(name.bytes());
+    if (name.bytes() == store::kLazyRows) commit.erases_lazy_rows = true;
+    else commit.edits.erase.emplace_back(name.bytes());
   }
   return commit;
+}
+
+std::optional<store::RowQuery> row_query_in(const Term& query) {
+  const auto is_lazy = [](const Term& name) {
+    return name.is_binary() && store::is_lazy_row(name.bytes());
+  };
+  if (query.is_tagged("first", 4) || query.is_tagged("last", 4)) {
+    const Term &count = query[1], &from = query[2], &end = query[3];
+    if (count.as_int64().value_or(0) <= 0 || !is_lazy(from) || !is_lazy(end)) return std::nullopt;
+    return store::RowRange{Bytes(from.bytes()), Bytes(end.bytes()),
+                           store::RowRange::Side{query.is_tagged("last", 4)},
+                           static_cast<std::size_t>(count.to_int64())};
+  }
+
+  if (!query.is_tagged("names", 2) && !query.is_tagged("replace", 2)) return std::nullopt;
+  if (!query[1].is_proper_list()) return std::nullopt;
+  std::vector<std::string> names;
+  for (const Term& name : query[1].elements()) {
+    if (!is_lazy(name)) return std::nullopt;
+    names.emplace_back(name.bytes());
+  }
+  return names;
 }
 
 }  // namespace supervisorring

@@ -5,7 +5,8 @@
 // errors, which tell "not written" from "unknown".
 //
 // A state is bytes in the external term format, which its instance has encoded. Its side rows
-// (storage/interface/types.h) are written, restored, backed up and deleted together with it.
+// (storage/interface/types.h) are written, restored, backed up and deleted together with it. Only
+// the lazy ones among them are not restored, but read when the instance asks for them.
 //
 // It is used on the node's thread only. An answer comes in any process, at once or later.
 #pragma once
@@ -43,6 +44,7 @@ struct BackupRecord;
 struct Commit {
   store::Value state;
   store::SideRowEdits edits = {};
+  bool erases_lazy_rows = false;  // all of them, before the edits
 
   // Makes this one stand for both.
   void append(Commit later);
@@ -58,6 +60,9 @@ class Store {
   virtual void look(ProcessContext&, const ChildKey&, Role, Answer) = 0;
   // Answers {ok, {Bytes, [SideRow]}}, {ok, []} if nothing was saved, or an error.
   virtual void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) = 0;
+  // Answers {ok, [SideRow]} with lazy rows of the whole state, in the order of their names.
+  virtual void read_rows(ProcessContext&, const ChildKey&, Role, const store::RowQuery&,
+                         Answer) = 0;
   // Answers ok or an error.
   virtual void commit(ProcessContext&, const ChildKey&, Role, const Term& part, Commit, Answer) = 0;
   // Answers {ok, Epoch} with an epoch above all of the child's, or an error.
@@ -86,7 +91,10 @@ class Store {
     remove(context, child, [](ProcessContext&, const StoreResult&) {});
   }
   // Reads the whole state on any member, and claims nothing. It answers as restore() does.
-  virtual void read(ProcessContext&, const ChildKey&, Answer) = 0;
+  virtual void read(ProcessContext&, const ChildKey&, store::WithLazyRows, Answer) = 0;
+  void read(ProcessContext& context, const ChildKey& child, Answer then) {
+    read(context, child, store::WithLazyRows::no, std::move(then));
+  }
 
   // ---- for the dispatcher ---------------------------------------------------------------------
   struct Due {
@@ -125,10 +133,12 @@ class Store {
 
 Result<Term> decode_state(BytesView);
 
-// A SideRow is {Name, Due, Bytes}, and Edits are {Erase :: [Name], Put :: [SideRow]}. The readers
-// return nullopt for anything else.
+// A SideRow is {Name, Due, Bytes}, and Edits are {Erase :: [Name], Put :: [SideRow]}. To erase
+// the name <<"k">> is to erase all lazy rows. The readers return nullopt for anything else.
 Term side_rows_term(std::span<const store::SideRow>);
 std::optional<std::vector<store::SideRow>> side_rows_in(const Term&);
 std::optional<Commit> commit_in(const Term& bytes, const Term& edits);
+// A query is {names | replace, [Name]} or {first | last, Count, From, End}.
+std::optional<store::RowQuery> row_query_in(const Term&);
 
 }  // namespace supervisorring

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <variant>
 #include <vector>
 
 #include "cluster/views/epoch.h"
@@ -20,6 +21,8 @@ namespace store {
 inline constexpr std::size_t kMaxValueBytes = 1 << 20;
 // A member that catches up receives all side rows of a state in one message.
 inline constexpr std::size_t kMaxSideRowBytes = 64 << 20;
+// A state with lazy rows may have this much more, which is the limit on a server's rows.
+inline constexpr std::size_t kMaxLazyRowBytes = 48 << 20;
 
 // The records of one `name` belong to one holder, and are read together.
 struct Key {
@@ -64,6 +67,22 @@ struct SideRow {
   bool operator==(const SideRow&) const = default;
 };
 Checksum checksum_of(const SideRow&);
+
+// A lazy row is not loaded with its state, but read on demand. The names of such rows are those
+// from kLazyRows up to kLazyRowsEnd.
+inline constexpr const char *kLazyRows = "k", *kLazyRowsEnd = "l";
+inline bool is_lazy_row(std::string_view name) { return name.starts_with(kLazyRows); }
+enum class WithLazyRows : bool { no, yes };
+
+// The first or last `count` rows whose names are at least `from`, and less than `end`.
+struct RowRange {
+  enum class Side : bool { first, last };
+  std::string from, end;
+  Side side = Side::first;
+  std::size_t count = 0;
+};
+// Selects lazy rows by their names, or by a range.
+using RowQuery = std::variant<std::vector<std::string>, RowRange>;
 
 // The rows are erased first, and then put in their order.
 struct SideRowEdits {

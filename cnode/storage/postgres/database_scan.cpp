@@ -14,6 +14,7 @@ namespace supervisorring {
 namespace {
 
 // As kExportStates for the one part $3. Only children whose names begin with $6 have contents.
+// Of the side rows it needs only the splices.
 constexpr const char* kScanSupervisor = R"(
   with named as materialized (
     select key, part, (select name from children c where c.key = s.key) as label
@@ -21,7 +22,8 @@ constexpr const char* kScanSupervisor = R"(
   sized as materialized (
     select *, case when substr(label, 1, length($6)) = $6 then
       (select length(state) from states s where s.key = n.key and s.part = $3) +
-      (select coalesce(sum(length(bytes)), 0) from side_rows r where r.key = n.key and r.part = $3)
+      (select coalesce(sum(length(bytes)), 0) from side_rows r
+       where r.key = n.key and r.part = $3 and name > 'splice' and name < 'splicf')
     end as size from named n),
   page as materialized (
     select * from (
@@ -34,7 +36,8 @@ constexpr const char* kScanSupervisor = R"(
   union all
   select bytes, checksum, key, part, null, name, due from page, lateral (
     select bytes, checksum, name, due from side_rows r
-    where size is not null and r.key = page.key and r.part = $3 offset 0) r
+    where size is not null and r.key = page.key and r.part = $3
+      and name > 'splice' and name < 'splicf' offset 0) r
   order by 3, 6 nulls first)";
 
 sql::Parameter key_after(const Term& cursor) {

@@ -217,15 +217,35 @@ void PostgresStore::restore(ProcessContext& context, const ChildKey& child, Role
   session_.submit(context, {postgres::read(key, asker_for(role)), conclude, std::move(then)});
 }
 
-void PostgresStore::read(ProcessContext& context, const ChildKey& child, Answer then) {
+void PostgresStore::read_rows(ProcessContext& context, const ChildKey& child, Role role,
+                              const store::RowQuery& query, Answer then) {
+  const auto serial = begin_request(context, child, role, then);
+  if (!serial) return;
+  const Term name = name_of(child);
+  const store::Key key = postgres::record_key(name, Term());
+
+  const auto conclude = [=, this](ProcessContext& in, const Outcome& outcome) {
+    const postgres::Record record = postgres::read_result(key, outcome.results);
+    if (record.status == postgres::Status::superseded) return superseded(in, name, *serial);
+    if (record.status == postgres::Status::damaged) return report_damaged_row(in, name, Term());
+    return StoreResult::ok(side_rows_term(record.side_rows));
+  };
+  session_.submit(context, {postgres::read_rows(key, asker_for(role), query), conclude,
+                            std::move(then), postgres::kWriteTimeout});
+}
+
+void PostgresStore::read(ProcessContext& context, const ChildKey& child,
+                         store::WithLazyRows with_lazy, Answer then) {
   const Term name = name_of(child);
   const store::Key key = postgres::record_key(name, Term());
   const auto conclude = [=, this](ProcessContext& in, const Outcome& outcome) {
     if (outcome.results[0].empty()) return StoreResult::ok(Term());
     return restored(in, name, Term(), Serial{}, postgres::read_result(key, outcome.results));
   };
-  session_.submit(context, {postgres::read(key, postgres::Asker::candidate), conclude,
-                            std::move(then), kReadTimeout});
+  const Duration timeout =
+      with_lazy == store::WithLazyRows::yes ? postgres::kWriteTimeout : kReadTimeout;
+  session_.submit(context, {postgres::read(key, postgres::Asker::candidate, with_lazy), conclude,
+                            std::move(then), timeout});
 }
 
 StoreResult PostgresStore::restored(ProcessContext& context, const Term& name, const Term& part,
@@ -259,14 +279,16 @@ void PostgresStore::commit(ProcessContext& context, const ChildKey& child, Role 
   own.has_state = true;
   ++own.writes;
   read_ahead_.erase(name);
-  postgres::Request request{.answer = std::move(then),
-                            .timeout = postgres::kWriteTimeout,
-                            .by_arrays = change.edits.empty() && !erases};
+  postgres::Request request{
+      .answer = std::move(then),
+      .timeout = postgres::kWriteTimeout,
+      .by_arrays = change.edits.empty() && !erases && !change.erases_lazy_rows};
   const store::Key key = postgres::record_key(name, part);
   if (request.by_arrays) request.statements.push_back(postgres::batched_commit(key, change.state));
   else
     request.statements =
-        postgres::commit(key, change.state, change.edits, postgres::ErasesSplices{erases});
+        postgres::commit(key, change.state, change.edits, postgres::ErasesSplices{erases},
+                         postgres::ErasesLazyRows{change.erases_lazy_rows});
   request.conclude = [this, name, serial, is_splice](ProcessContext& in, const Outcome& outcome) {
     if (postgres::is_committed(outcome.results)) return StoreResult::ok();
     if (is_splice) return StoreResult(StoreError::needs_whole);

@@ -66,6 +66,7 @@ class PostgresStore final : public Store {
   void follow(ProcessContext&, const Term& supervisor, std::uint64_t since) override;
   void look(ProcessContext&, const ChildKey&, Role, Answer) override;
   void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) override;
+  void read_rows(ProcessContext&, const ChildKey&, Role, const store::RowQuery&, Answer) override;
   void commit(ProcessContext&, const ChildKey&, Role, const Term& part, Commit, Answer) override;
   void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) override;
   bool may_have(const ChildKey&) const override;
@@ -74,7 +75,7 @@ class PostgresStore final : public Store {
   void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) override;
   void remove(ProcessContext&, const ChildKey&, Answer) override;
   void remove_ended(ProcessContext&, const ChildKey&) override;
-  void read(ProcessContext&, const ChildKey&, Answer) override;
+  void read(ProcessContext&, const ChildKey&, store::WithLazyRows, Answer) override;
   void due(ProcessContext&, store::DueTime, const store::DueRow&, std::size_t, DuePage) override;
   void open_snapshot(ProcessContext&, Reads, Answer) override;
   void export_page(ProcessContext&, const Term& cursor, Answer) override;

@@ -1,7 +1,7 @@
 #include "storage/postgres/records.h"
 
 #include <algorithm>
-#include <functional>
+#include <map>
 
 #include "storage/interface/spliced_state.h"
 #include "storage/postgres/statements.h"
@@ -37,20 +37,57 @@ sql::Statement prepare_import(const std::string& name, std::string label, Overwr
       {sql::bytea(name), sql::bytea(std::move(label)), sql::boolean(overwrite == Overwrite::yes)}};
 }
 
-template <class Field>
-sql::Parameter column_of(std::span<const store::SideRow> rows, Field field) {
-  std::vector<std::string> values;
-  for (const store::SideRow& row : rows) values.push_back(std::invoke(field, row));
+sql::Parameter array_of(const std::vector<std::string>& values) {
   return sql::bytea_array({values.begin(), values.end()});
+}
+
+// Appends the arrays of the names, due times, bytes and checksums. Of two rows with one name, the
+// later one counts.
+sql::Statement with_columns(sql::Statement statement, const store::Key& key,
+                            std::span<const store::SideRow> rows) {
+  std::map<std::string_view, const store::SideRow*> latest;
+  for (const store::SideRow& row : rows) latest[row.name] = &row;
+
+  std::vector<std::string_view> names, bytes;
+  std::vector<std::string> dues, sums;
+  for (const auto& [name, row] : latest) {
+    names.push_back(name);
+    dues.push_back(as_bigint(row->due).value);
+    bytes.push_back(row->bytes);
+    sums.push_back(sealed(key, store::checksum_of(*row)));
+  }
+  statement.parameters.push_back(sql::bytea_array(names));
+  statement.parameters.push_back(array_of(dues));
+  statement.parameters.push_back(sql::bytea_array(bytes));
+  statement.parameters.push_back(array_of(sums));
+  return statement;
+}
+
+std::vector<sql::Parameter> read_parameters(const store::Key& key, Asker asker) {
+  return {sql::bytea(key.name), sql::bytea(key.part), sql::boolean(asker == Asker::candidate)};
 }
 
 }  // namespace
 
 // ---- reading ---------------------------------------------------------------------------------
 
-sql::Transaction read(const store::Key& key, Asker asker) {
-  return {{kRead,
-           {sql::bytea(key.name), sql::bytea(key.part), sql::boolean(asker == Asker::candidate)}}};
+sql::Transaction read(const store::Key& key, Asker asker, store::WithLazyRows with_lazy) {
+  sql::Statement statement{kRead, read_parameters(key, asker)};
+  statement.parameters.push_back(sql::boolean(with_lazy == store::WithLazyRows::yes));
+  return {std::move(statement)};
+}
+
+sql::Transaction read_rows(const store::Key& key, Asker asker, const store::RowQuery& query) {
+  sql::Statement statement{kReadNamedRows, read_parameters(key, asker)};
+  if (const auto* const range = std::get_if<store::RowRange>(&query)) {
+    statement.text = range->side == store::RowRange::Side::last ? kReadLastRows : kReadFirstRows;
+    statement.parameters.push_back(sql::bytea(range->from));
+    statement.parameters.push_back(sql::bytea(range->end));
+    statement.parameters.push_back(as_bigint(range->count));
+  } else {
+    statement.parameters.push_back(array_of(std::get<std::vector<std::string>>(query)));
+  }
+  return {std::move(statement)};
 }
 
 Record read_result(const store::Key& key, Replies replies) {
@@ -164,7 +201,8 @@ sql::Statement batched_commit(const store::Key& key, const store::Value& state) 
 }
 
 sql::Transaction commit(const store::Key& key, const store::Value& state,
-                        const store::SideRowEdits& edits, ErasesSplices erases) {
+                        const store::SideRowEdits& edits, ErasesSplices erases,
+                        ErasesLazyRows erases_lazy) {
   sql::Transaction statements;
   for (sql::Parameter& parameter : statements.emplace_back(batched_commit(key, state)).parameters)
     parameter = sql::bytea_array({parameter.value});
@@ -172,13 +210,12 @@ sql::Transaction commit(const store::Key& key, const store::Value& state,
   const sql::Parameter written =
       sql::bytea(spliced::predecessor_of(state) ? sealed(key, state.checksum) : "");
   if (erases == ErasesSplices::yes) statements.push_back({kEraseSplices, {name, part}});
-  for (const std::string& row : edits.erase)
-    statements.push_back({kEraseSideRow, {name, part, sql::bytea(row), written}});
-  for (const store::SideRow& row : edits.put)
-    statements.push_back(
-        {kPutSideRow,
-         {name, part, sql::bytea(row.name), as_bigint(row.due), sql::bytea(row.bytes),
-          sql::bytea(sealed(key, store::checksum_of(row))), written}});
+  if (erases_lazy == ErasesLazyRows::yes)
+    statements.push_back({kEraseLazyRows, {name, part, written}});
+  if (!edits.erase.empty())
+    statements.push_back({kEraseNamedRows, {name, part, written, array_of(edits.erase)}});
+  if (!edits.put.empty())
+    statements.push_back(with_columns({kPutSideRows, {name, part, written}}, key, edits.put));
   return statements;
 }
 
@@ -200,17 +237,14 @@ sql::Transaction remove(const std::string& name, Takeover takeover, ClaimId sinc
 
 sql::Transaction import_state(const store::Key& key, std::string label, const store::Value& state,
                               Overwrite overwrite, std::span<const store::SideRow> rows) {
-  const auto due = [](const store::SideRow& row) { return as_bigint(row.due).value; };
-  const auto sum = [&](const store::SideRow& row) { return sealed(key, store::checksum_of(row)); };
   sql::Transaction statements{prepare_import(key.name, std::move(label), overwrite)};
   if (overwrite == Overwrite::yes)
     statements.push_back({kEraseSideRows, {sql::bytea(key.name), sql::bytea(key.part)}});
-  statements.push_back(
+  statements.push_back(with_columns(
       {kImportState,
        {sql::bytea(key.name), sql::bytea(key.part), sql::bytea(*state.bytes),
-        sql::bytea(sealed(key, state.checksum)), sql::boolean(overwrite == Overwrite::yes),
-        column_of(rows, &store::SideRow::name), column_of(rows, due),
-        column_of(rows, &store::SideRow::bytes), column_of(rows, sum)}});
+        sql::bytea(sealed(key, state.checksum)), sql::boolean(overwrite == Overwrite::yes)}},
+      key, rows));
   return statements;
 }
 

@@ -29,7 +29,9 @@ struct Record {
   std::vector<store::SideRow> side_rows;  // sorted by name
   bool has_splices = false;               // Their rows are left out, and the state is whole.
 };
-sql::Transaction read(const store::Key&, Asker);
+sql::Transaction read(const store::Key&, Asker, store::WithLazyRows = store::WithLazyRows::no);
+// Its record has only those side rows, and no state.
+sql::Transaction read_rows(const store::Key&, Asker, const store::RowQuery&);
 Record read_result(const store::Key&, Replies);
 
 struct PageLimits {
@@ -97,10 +99,11 @@ NextEpoch next_epoch_result(Replies);
 // ---- writing ---------------------------------------------------------------------------------
 
 enum class ErasesSplices : bool { no, yes };
+enum class ErasesLazyRows : bool { no, yes };
 // Writes all of it if this member has the claim and a splice finds its predecessor, and otherwise
 // nothing.
 sql::Transaction commit(const store::Key&, const store::Value&, const store::SideRowEdits&,
-                        ErasesSplices = ErasesSplices::no);
+                        ErasesSplices = ErasesSplices::no, ErasesLazyRows = ErasesLazyRows::no);
 // A commit without edits, which shares its statement with others. The caller gathers each
 // parameter into an array, and the statement returns the positions that it has written.
 sql::Statement batched_commit(const store::Key&, const store::Value&);

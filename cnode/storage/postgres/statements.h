@@ -18,6 +18,15 @@
   "    else pg_try_advisory_xact_lock_shared(m.id) end as free"            \
   "  from children c left join members m on m.id = c.holder where c.key = $2)"
 
+#define SUPERVISORRING_HELD_ROWS(rows)                                                      \
+  "with held as materialized (select from children where key = $2 and (holder = $1 or $4))" \
+  " select null::bytea, null::bytea, null::bytea, null::bigint from held"                   \
+  " union all select bytes, checksum, name, due from held, " rows " r"
+
+#define SUPERVISORRING_IS_SAVED                                  \
+  "exists (select from children where key = $2 and holder = $1)" \
+  " and ($4 = '' or $4 = (select checksum from states where key = $2 and part = $3))"
+
 #define SUPERVISORRING_NOTIFY "announce(key, $1)"
 
 // The server draws the epochs, so it also computes their checksums. `e` is a row of `epochs`.
@@ -93,13 +102,30 @@ inline constexpr const char* kDelete = SUPERVISORRING_SEEN R"(,
 // ---- states and epochs -----------------------------------------------------------------------
 
 // Returns nothing unless this member holds the child, or $4 says that it need not. Otherwise it
-// returns a row without a name for the state of the part $3, and the side rows.
+// returns a row without a name for the state of the part $3, and the side rows. It leaves out
+// the lazy ones, unless $5 is true.
 inline constexpr const char* kRead = R"(
   with held as materialized (select from children where key = $2 and (holder = $1 or $4))
   select state, checksum, null::bytea, null::bigint
   from held left join states on key = $2 and part = $3
   union all
-  select bytes, checksum, name, due from held, side_rows where key = $2 and part = $3)";
+  select bytes, checksum, name, due from held, side_rows
+  where key = $2 and part = $3 and name < case when $5 then 'l'::bytea else 'k' end
+  union all
+  select bytes, checksum, name, due from held, side_rows
+  where key = $2 and part = $3 and name >= 'l')";
+
+// These return what kRead does, but no state, and only those side rows: the ones named in $5, or
+// the first or last $7 from the name $5 up to $6.
+inline constexpr const char* kReadNamedRows = SUPERVISORRING_HELD_ROWS(
+    "unnest($5) w (wanted), lateral (select * from side_rows"
+    " where key = $2 and part = $3 and name = wanted offset 0)");
+inline constexpr const char* kReadFirstRows = SUPERVISORRING_HELD_ROWS(
+    "(select * from side_rows where key = $2 and part = $3 and name >= $5 and name < $6"
+    " order by name limit $7)");
+inline constexpr const char* kReadLastRows = SUPERVISORRING_HELD_ROWS(
+    "(select * from side_rows where key = $2 and part = $3 and name >= $5 and name < $6"
+    " order by name desc limit $7)");
 
 // Takes arrays of keys, parts, states and checksums, and returns the positions that it has written.
 inline constexpr const char* kSave = "select save_states($1, $2, $3, $4, $5)";
@@ -117,16 +143,23 @@ inline constexpr const char* kSaveSplices = R"(
     on conflict (key, part) do update set state = excluded.state, checksum = excluded.checksum)
   select n from held)";
 
-// These follow a save, whose lock keeps the holder the same. $3 is the part, and $4 the row's name.
-// The last parameter is empty, or the checksum that shows that kSaveSplices has written.
-inline constexpr const char* kEraseSideRow = R"(
-  delete from side_rows where key = $2 and part = $3 and name = $4
-    and exists (select from children where key = $2 and holder = $1)
-    and ($5 = '' or $5 = (select checksum from states where key = $2 and part = $3)))";
-inline constexpr const char* kPutSideRow = R"(
-  insert into side_rows select $2, $3, $4, $5, $6, $7 from children where key = $2 and holder = $1
-    and ($8 = '' or $8 = (select checksum from states where key = $2 and part = $3))
-  on conflict (key, part, name) do update set due = $5, bytes = $6, checksum = $7)";
+// These follow a save, whose lock keeps the holder the same. $3 is the part, and $4 is empty, or
+// the checksum that shows that kSaveSplices has written. The other parameters are the columns of
+// the rows, whose names differ.
+inline constexpr const char* kEraseLazyRows = R"(
+  delete from side_rows where key = $2 and part = $3 and name >= 'k' and name < 'l'
+    and )" SUPERVISORRING_IS_SAVED;
+inline constexpr const char* kEraseNamedRows = R"(
+  delete from side_rows where ctid = any(array(
+    select found.ctid from unnest($5) w (wanted), lateral (
+      select ctid from side_rows where key = $2 and part = $3 and name = wanted offset 0) found))
+    and )" SUPERVISORRING_IS_SAVED;
+inline constexpr const char* kPutSideRows = R"(
+  insert into side_rows
+  select $2, $3, name, ('x' || encode(due, 'hex'))::bit(64)::bigint, bytes, checksum
+  from unnest($5, $6, $7, $8) r (name, due, bytes, checksum) where )" SUPERVISORRING_IS_SAVED R"(
+  on conflict (key, part, name) do update
+  set due = excluded.due, bytes = excluded.bytes, checksum = excluded.checksum)";
 
 // It follows kSave. $3 is the part.
 inline constexpr const char* kEraseSplices = R"(
@@ -279,5 +312,7 @@ inline constexpr const char* kImportSpec = R"(
 
 #undef SUPERVISORRING_EPOCH_IS_INTACT
 #undef SUPERVISORRING_EPOCH_SUM
+#undef SUPERVISORRING_HELD_ROWS
+#undef SUPERVISORRING_IS_SAVED
 #undef SUPERVISORRING_NOTIFY
 #undef SUPERVISORRING_SEEN

@@ -95,20 +95,28 @@ bool visit_entry(const store::StoredSideRow& row,
   return row.sealed.empty() || visit(store::StoredSideRow(row));
 }
 
-// Visits the rows of the journal from `first` on, and those of a table that they do not hide.
-template <class Id, class Row>
-void visit_merged(const std::map<Id, Row>& journal, const Id& first, Id Row::*id,
+// Visits the rows of the journal from `newer` to `end`, and those of a table that they do not hide.
+// Both come in the order of `precedes`.
+template <class Iterator, class Id, class Row>
+void visit_merged(Iterator newer, Iterator end, auto precedes, Id Row::*id,
                   const auto& next_in_table, const store::Disk::Visit<Row>& visit) {
-  auto newer = journal.lower_bound(first);
   while (std::optional<Row> row = next_in_table()) {
     bool is_hidden = false;
-    for (; newer != journal.end() && newer->first <= (*row).*id; ++newer) {
+    for (; newer != end && !precedes((*row).*id, newer->first); ++newer) {
       is_hidden = newer->first == (*row).*id;
       if (!visit_entry(newer->second, visit)) return;
     }
     if (!is_hidden && !visit(*std::move(row))) return;
   }
-  while (newer != journal.end() && visit_entry(newer->second, visit)) ++newer;
+  while (newer != end && visit_entry(newer->second, visit)) ++newer;
+}
+
+// The query selects the columns in the order of the fields.
+std::optional<store::StoredSideRow> next_side_row(sqlite::Query& rows) {
+  if (!rows.next()) return std::nullopt;
+  return store::StoredSideRow{{{rows.bytes(0), rows.bytes(1)}, rows.bytes(2), rows.bytes(3)},
+                              rows.number<store::DueTime>(4),
+                              rows.bytes(5)};
 }
 
 // The first transactions are small, so that even a slow disk soon lets `busy` run.
@@ -257,7 +265,8 @@ void StateFile::rows_from(const store::Key& key, const Visit<store::Row>& visit)
     if (std::exchange(is_first, false) ? has_row : rows.next()) return row_of(rows);
     return std::nullopt;
   };
-  visit_merged(journal_.content().rows, key, &store::Row::key, next, visit);
+  const auto& journal = journal_.content().rows;
+  visit_merged(journal.lower_bound(key), journal.end(), std::less(), &store::Row::key, next, visit);
 }
 
 void StateFile::rows_after(store::Position position, const Visit<store::Row>& visit) {
@@ -292,13 +301,24 @@ void StateFile::side_rows_from(const store::SideRowId& id,
              "SELECT name, part, branch, row, due, sealed FROM side_rows "
              "WHERE (name, part, branch, row) >= (?, ?, ?, ?) ORDER BY name, part, branch, row",
              id.key.name, id.key.part, id.branch, id.name);
-  const auto next = [&]() -> std::optional<store::StoredSideRow> {
-    if (!rows.next()) return std::nullopt;
-    return store::StoredSideRow{{{rows.bytes(0), rows.bytes(1)}, rows.bytes(2), rows.bytes(3)},
-                                rows.number<store::DueTime>(4),
-                                rows.bytes(5)};
-  };
-  visit_merged(journal_.content().side_rows, id, &store::StoredSideRow::id, next, visit);
+  const auto& journal = journal_.content().side_rows;
+  const auto next = [&] { return next_side_row(rows); };
+  visit_merged(journal.lower_bound(id), journal.end(), std::less(), &store::StoredSideRow::id, next,
+               visit);
+}
+
+void StateFile::side_rows_before(const store::SideRowId& id,
+                                 const Visit<store::StoredSideRow>& visit) {
+  const auto held = journal_.lock();
+  Query rows(*reader_,
+             "SELECT name, part, branch, row, due, sealed FROM side_rows "
+             "WHERE (name, part, branch, row) < (?, ?, ?, ?) "
+             "ORDER BY name DESC, part DESC, branch DESC, row DESC",
+             id.key.name, id.key.part, id.branch, id.name);
+  const auto& journal = journal_.content().side_rows;
+  const auto next = [&] { return next_side_row(rows); };
+  visit_merged(std::make_reverse_iterator(journal.lower_bound(id)), journal.rend(), std::greater(),
+               &store::StoredSideRow::id, next, visit);
 }
 
 void StateFile::due_after(const store::DueRow& cursor, const Visit<store::DueRow>& visit) {

@@ -8,6 +8,7 @@
 #include "placement/owners/supervisors.h"
 #include "storage/interface/spliced_state.h"
 #include "supervision/processes/local_sup.h"
+#include "supervision/processes/row_support.h"
 #include "supervision/timers/dispatcher.h"
 
 namespace supervisorring {
@@ -65,6 +66,18 @@ void Committer::save(ProcessContext& context, Source source, const ChildKey& chi
          [value, then = std::move(then)](ProcessContext& in, const StoreResult& result) {
            then(in, result ? StoreResult::ok(value) : result);
          });
+}
+
+void Committer::read_rows(ProcessContext& context, const ChildKey& child, Role role,
+                          const Term& query, Store::Answer then) {
+  const auto parsed = row_query_in(query);
+  if (!parsed) return then(context, StoreResult::permanent("the query for rows is malformed"));
+
+  if (query.is_tagged("replace", 2)) {
+    if (const auto why = row_support_.refusal()) return then(context, StoreResult::permanent(*why));
+    if (query[1].is_nil()) return then(context, StoreResult::ok(Term()));
+  }
+  store_.read_rows(context, child, role, *parsed, std::move(then));
 }
 
 void Committer::submit(ProcessContext& context, Source source, const ChildKey& child, Role role,

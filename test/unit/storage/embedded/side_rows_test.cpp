@@ -67,5 +67,63 @@ TEST_F(SideRowsOfAState, AreRepairedIfOneIsMissing) {
   EXPECT_EQ(get("b", "k"), "1[one=x][two=y]");
 }
 
+TEST_F(SideRowsOfAState, AreLoadedWithoutTheLazyOnes) {
+  put("a", "k", "1", {{}, {{"i", {}, "x"}, {"k1", {}, "lazy"}, {"l", {}, "y"}}});
+  advance(milliseconds(200));
+  put("a", "k", "2", {{}, {{"k2", {}, "unwritten"}}});
+
+  const Record loaded = at("a").load(*at("a").find({"k", ""}), WithLazyRows::no);
+  ASSERT_FALSE(loaded.is_damaged());
+  EXPECT_EQ(*loaded.versions.at(0).side_rows.all,
+            (std::vector<SideRow>{{"i", {}, "x"}, {"l", {}, "y"}}));
+}
+
+TEST_F(SideRowsOfAState, AreReadByRangesWhetherWrittenOrNot) {
+  put("a", "other", "1", {{}, {{"k5", {}, "of another key"}}});
+  put("a", "k", "1", {{}, {{"k1", {}, ""}, {"k3", {}, ""}, {"k5", {}, ""}, {"k7", {}, ""}}});
+  advance(milliseconds(200));
+  put("a", "k", "2", {{"k1", "k7"}, {{"k4", {}, ""}, {"k8", {}, ""}}});
+
+  const auto names = [&](const RowQuery& query) {
+    const RecordPtr record = at("a").find({"k", ""});
+    const auto rows = at("a").side_rows(record->key, record->versions.at(0), query);
+    std::string all;
+    for (const SideRow& row : rows.value()) all += row.name;
+    return all;
+  };
+  using Side = RowRange::Side;
+  for (const char* const state : {"unwritten", "written"}) {
+    EXPECT_EQ(names(RowRange{"k", "k9", Side::first, 2}), "k3k4") << state;
+    EXPECT_EQ(names(RowRange{"k", "k9", Side::last, 2}), "k5k8") << state;
+    EXPECT_EQ(names(RowRange{"k4", "k8", Side::last, 9}), "k4k5") << state;
+    EXPECT_EQ(names(RowRange{"k8", "k4", Side::first, 9}), "") << state;
+    EXPECT_EQ(names(std::vector<std::string>{"k8", "k7", "k3"}), "k3k8") << state;
+    advance(milliseconds(200));
+  }
+}
+
+TEST_F(SideRowsOfAState, AreNotReadPastADamagedOne) {
+  put("a", "k", "1", {{}, {{"k1", {}, "x"}, {"k2", {}, "y"}}});
+  advance(milliseconds(200));
+  SlowDisk& disk = nodes["b"].disk;
+  StoredSideRow first;
+  disk.side_rows_from({}, [&](StoredSideRow&& row) {
+    first = std::move(row);
+    return false;
+  });
+  first.sealed.front() ^= 1;
+  disk.MemoryDisk::write({{}, {first}, disk.header()});
+
+  const auto read = [&] {
+    const RecordPtr record = at("b").find({"k", ""});
+    return at("b").side_rows(record->key, record->versions.at(0),
+                             RowRange{"k", "k9", RowRange::Side::last, 2});
+  };
+  EXPECT_FALSE(read());
+  EXPECT_EQ(get("b", "k"), "damaged");
+  advance(milliseconds(100));
+  EXPECT_EQ(read().value().size(), 2u);
+}
+
 }  // namespace
 }  // namespace supervisorring::store::test

@@ -1,0 +1,32 @@
+// The stored form of the rows that a server keeps beside its state. They are lazy side rows, whose
+// names sort as their keys do. docs/internals/rows.md has the format.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "supervisorring/result.h"
+#include "supervisorring/term.h"
+
+namespace supervisorring::row_format {
+
+struct RowKey {
+  Term collection;  // an atom
+  Term key;         // an integer of 64 bits, or a binary
+};
+
+// Returns what the names of all rows of the collection begin with, or why it is no collection.
+Result<std::string> prefix_of(const Term& collection);
+Result<std::string> name_of(const RowKey&);
+std::optional<RowKey> key_in(std::string_view name);
+
+struct RowValue {
+  Term version;  // of the server that has put it
+  Term value;
+};
+
+std::string encode(const RowValue&);
+Result<RowValue> decode(std::string_view bytes);
+
+}  // namespace supervisorring::row_format

@@ -117,7 +117,8 @@ sr_chaos_test(deploys_with_more_faults chaos EXTRA WITH SEED=1825)
 sr_system_test(build_last_release LONG COMMAND .ci/in-background 5 test/releases/build.sh)
 set_tests_properties(build_last_release PROPERTIES
   FIXTURES_SETUP last_release PROCESSORS 1 TIMEOUT 3600)
-set_property(TEST removal_SUITE runbook_SUITE APPEND PROPERTY FIXTURES_REQUIRED last_release)
+set_property(TEST removal_SUITE rows_SUITE runbook_SUITE
+  APPEND PROPERTY FIXTURES_REQUIRED last_release)
 # `make test-upgrade` also runs it with PostgreSQL.
 sr_chaos_test(upgrade upgrade LONG NEEDS last_release WITH STORE=embedded)
 sr_system_test(deploys LONG LOCK checkout

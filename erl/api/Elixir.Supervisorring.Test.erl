@@ -7,11 +7,11 @@
 %% '''
 %%
 %% With `server:' it runs a server on demand as a ring does, so a bad request fails alone.
-%% `saved/1', `told/1' and `timers/1' show what it has saved, and `advance/2' fires its timers.
-%% To test several servers together, use `Supervisorring.Sandbox'.
+%% `saved/1', `rows/2', `told/1' and `timers/1' show what it has saved, and `advance/2' fires its
+%% timers. To test several servers together, use `Supervisorring.Sandbox'.
 -module('Elixir.Supervisorring.Test').
 
--export([child_spec/1, start_link/1, saved/1, saved/2, told/1, timers/1, advance/2]).
+-export([child_spec/1, start_link/1, saved/1, saved/2, rows/2, told/1, timers/1, advance/2]).
 -export(['__info__'/1]).
 
 -export_type([option/0]).
@@ -60,6 +60,12 @@ saved(Pid) ->
 -spec saved(pid(), Part :: atom()) -> {ok, State :: term()} | error.
 saved(Pid, Part) when is_atom(Part) ->
     supervisorring_test_store:saved(Pid, Part).
+
+%% @doc Returns `{key, value}' for the rows that the server has saved in that collection, in order.
+-spec rows(pid(), Collection :: atom()) -> [{Key :: integer() | binary(), Value :: term()}].
+rows(Pid, Collection) ->
+    supervisorring_test_server:await_writes(Pid),
+    supervisorring_test_table:rows(supervisorring_test_store:table(Pid), Collection).
 
 %% @doc Returns `{supervisor, id, message}' for all that the server has told since the last call.
 -spec told(pid()) -> [supervisorring_test_server:told()].

@@ -91,7 +91,8 @@ states_in(Sup, _Module, {error, Why}) ->
 states_in(Sup, Module, Bytes) ->
     case binary_to_term(Bytes) of
         {'$server', 1, _, _, _, #{'$deleted' := _}} -> [];
-        {'$server', 1, Version, Saved, _, _} -> [upgraded(Sup, Module, Version, Saved)];
+        {'$server', Format, Version, Saved, _, _} when Format =:= 1; Format =:= 2 ->
+            [upgraded(Sup, Module, Version, Saved)];
         Checkpoint -> [Checkpoint]
     end.
 

@@ -7,7 +7,7 @@
 -include("../supervisorring.hrl").
 
 -export([restored/2, save/2, epoch/0, is_handoff/0]).
--export([restore/1, begin_commit/2, commit_result/2]).
+-export([restore/1, read_rows/1, begin_commit/2, commit_result/2]).
 
 %% Above those of all copies before, also when this one has been replaced without knowing.
 -type epoch() :: pos_integer().
@@ -40,6 +40,13 @@ state_in(State, _Default) ->
 -spec restore(Part :: term()) -> [] | {Encoded :: binary(), [side_row()]}.
 restore(Part) -> granted(ask(restore_bytes, [Part])).
 
+%% Reads rows of the calling server. The request exits if the instance or the member has ended.
+-spec read_rows(supervisorring_row_format:query()) -> {ok, [side_row()]} | {error, error()}.
+read_rows(Query) ->
+    try supervisorring_inputs:request(read_rows, own_instance() ++ [Query])
+    catch exit:_ -> {error, store_unavailable}
+    end.
+
 %% Returns when the store has the state. A server's record must not be overwritten.
 -spec save(Part :: term(), State :: term()) -> ok | {error, error()}.
 save(Part, State) ->
@@ -60,12 +67,15 @@ write(Part, State) ->
 -spec begin_commit(save(), edits()) -> {Request :: reference(), Generation :: term()}.
 begin_commit(Save, Edits) ->
     Generation = generation(),
-    Child = case supervisorring_identity:own_child() of
-                {Sup, Id} -> [Sup, Id, holder];
-                {Sup, Id, {Role, _}} -> [Sup, Id, Role];
-                undefined -> exit({shutdown, {not_saved, superseded}})
-            end,
-    {supervisorring_inputs:send_request(commit_bytes, Child ++ [[], Save, Edits]), Generation}.
+    Args = own_instance() ++ [[], Save, Edits],
+    {supervisorring_inputs:send_request(commit_bytes, Args), Generation}.
+
+own_instance() ->
+    case supervisorring_identity:own_child() of
+        {Sup, Id} -> [Sup, Id, holder];
+        {Sup, Id, {Role, _}} -> [Sup, Id, Role];
+        undefined -> exit({shutdown, {not_saved, superseded}})
+    end.
 
 -spec commit_result(Message :: tuple(), Generation :: term()) -> commit_result().
 commit_result({_Request, {ok, {error, needs_whole} = Refusal}}, _Generation) -> Refusal;

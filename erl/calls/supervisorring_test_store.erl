@@ -11,7 +11,7 @@
 
 -spec start({module(), atom(), [term()]}, #{part() => term()}, OfSaves :: result()) -> term().
 start({Module, Function, Args}, Saved, OfSaves) ->
-    Table = ets:new(?MODULE, [public]),
+    Table = ets:new(?MODULE, [public, ordered_set]),
     true = ets:insert(Table, [{result, OfSaves} | [{{part, Part}, State}
                                                    || {Part, State} <- maps:to_list(Saved)]]),
     put({?MODULE, starting}, Table),

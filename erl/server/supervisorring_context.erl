@@ -6,7 +6,7 @@
 
 -export([open/2, open_call/3, returned/1, take_events/0]).
 -export([inner_call/2, keyed_call/1, inner_reply/1, blocked/0]).
--export([delete_if_own/1, passivate_if_own/1, post/1, after_save/1]).
+-export([delete_if_own/1, passivate_if_own/1, post/1, after_save/1, is_saved/0, ask_front/2]).
 
 -type child() :: supervisorring:child_name().
 -type request() :: none | {supervisorring_requests:key(), Keep :: supervisorring_requests:time()}.
@@ -117,12 +117,7 @@ post(Post) ->
         #context{posts = Posts} = Context when is_list(Posts), element(1, Post) =/= postpone ->
             set(Context#context{posts = [Post | Posts]});
         #context{posts = staged} ->
-            Alias = monitor(process, server(), [{alias, reply_demonitor}]),
-            report({post, Alias, Post}),
-            receive
-                {Alias, Result} -> Result;
-                {'DOWN', Alias, _, _, Reason} -> exit(Reason)
-            end;
+            ask_front(post, Post);
         _ ->
             no_handler
     end.
@@ -138,6 +133,24 @@ after_save(Fun) when is_function(Fun, 0) ->
     end;
 after_save(Other) ->
     error({supervisorring, {bad_function, Other}, {expected, <<"a function without arguments">>}}).
+
+%% Tells whether the calling process runs a callback whose step can be saved.
+-spec is_saved() -> boolean().
+is_saved() ->
+    case get(?HANDLER_KEY) of
+        #context{posts = Posts} -> Posts =/= refused;
+        undefined -> false
+    end.
+
+%% REQUIRES: is_saved().
+-spec ask_front(post | view_rows | store_failed, Argument :: term()) -> Answer :: term().
+ask_front(Tag, Argument) ->
+    Alias = monitor(process, server(), [{alias, reply_demonitor}]),
+    report({Tag, Alias, Argument}),
+    receive
+        {Alias, Answer} -> Answer;
+        {'DOWN', Alias, _, _, Reason} -> exit(Reason)
+    end.
 
 set(Context) ->
     put(?HANDLER_KEY, Context),

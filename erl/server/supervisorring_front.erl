@@ -114,6 +114,10 @@ restore(Module, Host) ->
 
 await_activation(#server{phase = activating, handler = Handler} = Server) ->
     receive
+        %% It fails the start as an outage in restore/2 does.
+        {?HANDLER, Handler, {store_failed, _Alias, Why}} ->
+            proc_lib:init_ack({error, Why}),
+            abort(normal, Server);
         {?HANDLER, Handler, Event} -> await_activation(event(Event, Server));
         {'EXIT', Handler, Reason} ->
             flush_load(note_crash(Reason, Server)),
@@ -360,8 +364,9 @@ event({step, _, Replies, deleted}, #server{phase = {_, From, _}} = Server) ->
     unlink(Handler),
     _ = ?HANDLER:stop(Handler, {shutdown, deleted}, [], Server#server.callers),
     Noted = supervisorring_ledger:step(From, unchanged, Ledger),
+    Cleared = supervisorring_ledger:clear_rows(supervisorring_ledger:roll_back(Noted)),
     restart(deleting, initial,
-            Server#server{ledger = supervisorring_ledger:roll_back(Noted),
+            Server#server{ledger = Cleared,
                           held = [{From, Reply} || Reply <- Replies] ++ Held});
 event({step, Step, [Reply], Next}, #server{phase = {_, From, _}, held = []} = Server) ->
     Ledger = supervisorring_ledger:step(From, Step, Reply, Server#server.ledger),
@@ -384,6 +389,11 @@ event({post, Alias, Post}, #server{ledger = Before} = Server) ->
     {Result, Ledger} = supervisorring_ledger:post(Post, timer_ms(Server), Before),
     Alias ! {Alias, Result},
     Server#server{ledger = Ledger};
+event({view_rows, Alias, Query}, #server{ledger = Ledger} = Server) ->
+    Alias ! {Alias, supervisorring_ledger:view_rows(Query, Ledger)},
+    Server;
+event({store_failed, _Alias, Why}, Server) ->
+    abort({shutdown, {not_saved, Why}}, drop_queue(Server));
 event({activation_posts, Posts}, #server{ledger = Ledger} = Server) ->
     Now = timer_ms(Server),
     [?REMINDER:set(held_posts, case First of {at, At} -> max(0, At - Now); {_, Ms} -> Ms end)
@@ -513,8 +523,17 @@ write(#server{ledger = Before, host = Host, write = Write} = Server) ->
             Server;
         {Record, Edits, Ledger} ->
             watch_blank(supervisorring_ledger:is_blank(Ledger), Server),
-            Server#server{ledger = Ledger,
+            Server#server{ledger = keep_rows_of_candidate(Edits, Ledger, Host),
                           write = supervisorring_write:start(Record, Edits, Host, Write)}
+    end.
+
+%% The store answers a candidate at once, and writes only when that has become the holder.
+keep_rows_of_candidate({[], []}, Ledger, _Host) ->
+    Ledger;
+keep_rows_of_candidate(_Edits, Ledger, Host) ->
+    case supervisorring_host:is_candidate(Host) of
+        true -> supervisorring_ledger:keep_written_rows(Ledger);
+        false -> Ledger
     end.
 
 %% In release 0.4 this write stored the initial state, and so started the timers of init/1.

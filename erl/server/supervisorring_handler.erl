@@ -26,10 +26,12 @@
 %% load, or before its job, because the module has been reloaded.
 -type ending() :: failed | refused | outdated.
 %% The server gets these as {?MODULE, Handler, Event}.
--type event() :: {activated, changed | unchanged, supervisorring_ledger:snapshot(), next()}
+-type event() :: {activated, changed | unchanged, supervisorring_ledger:change(), next()}
                | {step, supervisorring_ledger:step(), [Reply :: term()], next()}
                | {message, Number :: non_neg_integer()} | skipped | timed_out | delayed
                | {post, Alias :: reference(), supervisorring_message_table:post()}
+               | {view_rows, Alias :: reference(), supervisorring_row_format:query()}
+               | {store_failed, Alias :: reference(), Why :: term()}
                | {activation_posts, [supervisorring_message_table:post(), ...]}
                | {effects, effects()} | {count, crash} | {ending, ending()}
                | {inner_call, Expires :: supervisorring_requests:time()}
@@ -40,7 +42,7 @@
 -record(handler, {server :: pid(),
                   module :: module(),
                   child :: child(),
-                  test_callers :: callers(), % of the test that hosts it
+                  host :: host(),
                   last_callers = [] :: callers(),
                   %% These three are of the code that has made the state.
                   md5 = <<>> :: binary(),
@@ -103,8 +105,8 @@ init(Server, Module, Host, Start, Callers) ->
     put('$initial_call', {Module, init, 1}),
     Child = supervisorring_host:child(Host),
     supervisorring_context:open(Child, activation),
-    New = #handler{server = Server, module = Module, child = Child, last_callers = Callers,
-                   test_callers = supervisorring_host:callers(Host)},
+    New = #handler{server = Server, module = Module, child = Child, host = Host,
+                   last_callers = Callers},
     work_for(Callers, New),
 
     try activate(Start, with_code(New)) of
@@ -121,9 +123,11 @@ init_again(Server, Module, Host, Start, Callers) ->
     supervisorring_code:await(Module),
     init(Server, Module, Host, Start, Callers).
 
-with_code(#handler{module = Module} = Handler) ->
+with_code(#handler{module = Module, host = Host} = Handler) ->
     Md5 = Module:module_info(md5),
-    Handler#handler{md5 = Md5, version = ?SAVED:version(Module),
+    Version = ?SAVED:version(Module),
+    supervisorring_rows:open(Module, Version, Host),
+    Handler#handler{md5 = Md5, version = Version,
                     has_dump = supervisorring_code:exports(Module, dump, 1)}.
 
 activate(initial, #handler{module = Module, child = {_, Id}} = Handler) ->
@@ -140,11 +144,13 @@ activate(Loaded, First, #handler{module = Module, child = {_, Id}} = Handler) ->
     Dump = dump(State, Handler),
     check_version(Handler),
     Snapshot = ?SAVED:snapshot(Handler#handler.version, Dump),
-    How = case State =:= Loaded orelse Dump =:= Loaded orelse dumps_as(Dump, Loaded, Handler) of
+    Rows = supervisorring_rows:take_change(),
+    How = case Rows =:= none andalso
+              (State =:= Loaded orelse Dump =:= Loaded orelse dumps_as(Dump, Loaded, Handler)) of
               true -> unchanged;
               false -> ?SAVED:check(Module, Dump, Snapshot), changed
           end,
-    {Action, {activated, How, Snapshot, next(Action)},
+    {Action, {activated, How, with_rows(Rows, Snapshot), next(Action)},
      Handler#handler{state = State, reported = Dump}}.
 
 started({ok, State}, Default) -> {State, Default};
@@ -201,19 +207,24 @@ check_version(#handler{module = Module, version = Version}) ->
     end.
 
 %% A callback of the old code may return after a reload, and the new dump/1 would misread its state.
+%% Rows always come with a snapshot, so that none has a later version than its record.
 step(State, #handler{module = Module, version = Version, reported = Reported} = Handler) ->
-    case dump(State, Handler) of
-        Reported ->
+    Dump = dump(State, Handler),
+    case supervisorring_rows:take_change() of
+        none when Dump =:= Reported ->
             {unchanged, Handler#handler{state = State}};
-        Dump ->
+        Rows ->
             case Dump of
                 State -> ok;
                 _ -> check_version(Handler)
             end,
             Snapshot = ?SAVED:snapshot(Version, Dump),
             ?SAVED:check(Module, Dump, Snapshot),
-            {Snapshot, Handler#handler{state = State, reported = Dump}}
+            {with_rows(Rows, Snapshot), Handler#handler{state = State, reported = Dump}}
     end.
+
+with_rows(none, Snapshot) -> Snapshot;
+with_rows(Rows, Snapshot) -> {with_rows, Rows, Snapshot}.
 
 %% Jobs
 
@@ -264,8 +275,8 @@ begin_job(_Job, Callers, Handler) ->
     work_for(Callers, Handler),
     Handler#handler{last_callers = Callers}.
 
-work_for(Callers, #handler{test_callers = OfTest}) ->
-    supervisorring_callers:adopt(Callers ++ (OfTest -- Callers)).
+work_for(Callers, #handler{host = Host}) ->
+    supervisorring_callers:adopt(Callers ++ (supervisorring_host:callers(Host) -- Callers)).
 
 run_job({message, Number}, #handler{mailbox = Mailbox} = Handler) ->
     case supervisorring_mailbox:take(Number, Mailbox) of
@@ -512,6 +523,7 @@ log_failure(Cause, Job, #handler{module = Module, child = Child, state = State})
 
 -spec finish(ending(), Reason :: term(), #handler{}) -> no_return().
 finish(Ending, Reason, #handler{child = Child} = Handler) ->
+    supervisorring_rows:close(),
     supervisorring_tasks:log_loss(self(), Child),
     report({ending, Ending}, Handler),
     exit(Reason).

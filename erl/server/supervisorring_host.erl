@@ -5,7 +5,8 @@
 -include("supervisorring_test.hrl").
 
 -export([ring/1, test/4, child/1, callers/1, count_step/1]).
--export([restore/2, begin_commit/3, commit_result/2, is_candidate/1, notify/3, timer_ms/1]).
+-export([restore/2, read_rows/2, begin_commit/3, commit_result/2]).
+-export([is_candidate/1, notify/3, timer_ms/1]).
 
 -record(ring, {child :: supervisorring:child_name()}).
 -record(test, {child :: supervisorring:child_name(),
@@ -48,6 +49,12 @@ restore(_Module, #ring{}) ->
 restore(Module, #test{table = Table, scope = Scope}) ->
     supervisorring_test_scope:enter(Scope),
     {ok, supervisorring_test_table:restore(Table, Module)}.
+
+%% The handler calls this. The rows come in the order of their names.
+-spec read_rows(supervisorring_row_format:query(), host()) ->
+          {ok, [supervisorring_checkpoint:side_row()]} | {error, Why :: term()}.
+read_rows(Query, #ring{}) -> supervisorring_checkpoint:read_rows(Query);
+read_rows(Query, #test{table = Table}) -> {ok, supervisorring_test_table:read_rows(Table, Query)}.
 
 %% Pass the message that answers the request to commit_result/2.
 -spec begin_commit(supervisorring_checkpoint:save(), supervisorring_checkpoint:edits(), host()) ->

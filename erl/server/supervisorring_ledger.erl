@@ -10,18 +10,21 @@
 -export([post/3, hold/3, serve_dispatcher/4, roll_back/1, save_erasures/2]).
 -export([inner_call/3, inner_reply/2, deferred/1, has_deferred/1, is_blank/1, holds_posts/1]).
 -export([save_activation/1, writes_done/1, writes_needed/1, without_largest/2, fullness/1]).
+-export([view_rows/2, clear_rows/1, keep_written_rows/1]).
 
 -type from() :: gen_server:from().
 -type time() :: supervisorring_requests:time().
 %% `late' answers a request that has not run, since its caller was about to give up.
 -type result() :: supervisorring_requests:result() | late.
 -type snapshot() :: {Version :: pos_integer(), Encoded :: erlang:iovec()}.
--type step() :: snapshot() | unchanged.
+-type change() :: snapshot() | {with_rows, supervisorring_row_table:change(), snapshot()}.
+-type step() :: change() | unchanged.
 -type key() :: plain | {id, supervisorring_requests:key()}.
 -type fullness() :: {Percent :: non_neg_integer(),
-                     replies | messages | timers | dead_letters | senders}.
+                     replies | messages | timers | dead_letters | senders | rows}.
 
 -define(TABLE, supervisorring_message_table).
+-define(ROWS, supervisorring_row_table).
 
 -record(call, {key :: key(),
                keep :: time(),
@@ -61,6 +64,7 @@
                  open = #{} :: #{from() => #call{}},
                  by_key = #{} :: #{supervisorring_requests:key() => from()},
                  swept_at = 0 :: time(),
+                 rows = ?ROWS:load(0) :: ?ROWS:table(),
                  messages :: ?TABLE:table(),
                  %% The table as the running callback has changed it.
                  staged = none :: none | {?TABLE:table()},
@@ -74,9 +78,11 @@
                  waiting = [] :: [#reply{}],
                  writing = none :: none | [#reply{}]}).
 -opaque ledger() :: #ledger{}.
--export_type([ledger/0, result/0, snapshot/0, step/0, fullness/0]).
+-export_type([ledger/0, result/0, snapshot/0, change/0, step/0, fullness/0]).
 
 -define(FORMAT, 1).
+%% Release 0.6 refuses this format, so it never loads a server without its rows.
+-define(FORMAT_WITH_ROWS, 2).
 -define(MAX_OPEN_CALLS, 10000).
 %% The store takes 1 MiB, and the fields before the state take less than 32 bytes.
 -define(MAX_RECORD_BYTES, (1024 * 1024 - 32)).
@@ -86,6 +92,8 @@
 -define(SWEEP_MS, 1000).
 %% The key of an expired entry that marks the record of a server that has deleted itself.
 -define(DELETED, '$deleted').
+%% The key of another one, which has the size of the server's rows.
+-define(ROWS_MARK, '$rows').
 
 %% Returns the saved state and the ledger, from what the store has.
 -spec load([] | {binary(), [supervisorring_checkpoint:side_row()]}) ->
@@ -95,13 +103,15 @@ load([]) ->
                       messages = ?TABLE:load([])}};
 load({Bytes, Rows}) ->
     case binary_to_term(Bytes) of
-        #'$server'{format = ?FORMAT, version = Version, state = Saved, horizon = Horizon,
-                   entries = #{} = Inline} ->
-            Requests = supervisorring_requests:load(Horizon, maps:remove(?DELETED, Inline), Rows),
+        #'$server'{format = Format, version = Version, state = Saved, horizon = Horizon,
+                   entries = #{} = Inline} when Format =:= ?FORMAT; Format =:= ?FORMAT_WITH_ROWS ->
+            Entries = maps:without([?DELETED, ?ROWS_MARK], Inline),
+            Requests = supervisorring_requests:load(Horizon, Entries, Rows),
             IsDeleted = is_map_key(?DELETED, Inline),
+            {0, {ok, RowBytes}} = maps:get(?ROWS_MARK, Inline, {0, {ok, 0}}),
             {case IsDeleted of true -> initial; false -> {Version, Saved} end,
              #ledger{requests = Requests, is_stored = true, is_deleted = IsDeleted,
-                     messages = ?TABLE:load(Rows)}};
+                     rows = ?ROWS:load(RowBytes), messages = ?TABLE:load(Rows)}};
         _ -> unknown_format
     end.
 
@@ -249,7 +259,9 @@ inner_reply(Receipt, #ledger{inner = Inner} = Ledger) ->
     Ledger#ledger{inner = supervisorring_inner_replies:add(Receipt, Inner)}.
 
 %% A change by activate/2 is written with the first step, since a candidate cannot write yet.
--spec activated(unchanged | changed | deleted, snapshot(), ledger()) -> ledger().
+-spec activated(unchanged | changed | deleted, change(), ledger()) -> ledger().
+activated(How, {with_rows, Change, Snapshot}, #ledger{rows = Rows} = Ledger) ->
+    activated(How, Snapshot, Ledger#ledger{rows = ?ROWS:change(Change, Rows)});
 activated(deleted, Snapshot, #ledger{messages = Messages, held = Held} = Ledger) ->
     Changed = change(Snapshot, Ledger#ledger{staged = {?TABLE:drop_own(Messages)}, held = []}),
     Changed#ledger{is_deleted = true, is_blank = false, held = Held};
@@ -287,6 +299,8 @@ step(From, Snapshot, Reply, #ledger{open = Open} = Ledger) ->
 begun(#call{since = queued} = Call, #ledger{changes = Changes}) -> Call#call{since = Changes};
 begun(Call, _Ledger) -> Call.
 
+change({with_rows, Change, Snapshot}, #ledger{rows = Rows} = Ledger) ->
+    change(Snapshot, Ledger#ledger{rows = ?ROWS:change(Change, Rows)});
 %% The step has posted too, so the staged table already has the posts of the activation.
 change(Snapshot, #ledger{held = staged} = Ledger) ->
     change(Snapshot, Ledger#ledger{held = [], unsaved = change, is_deleted = false});
@@ -391,6 +405,18 @@ holder(Key, _Result, #ledger{requests = Requests, inner = Inner}) ->
         false -> none
     end.
 
+%% Rows
+
+-spec view_rows(supervisorring_row_format:query(), ledger()) -> ?ROWS:view().
+view_rows(Query, #ledger{rows = Rows}) -> ?ROWS:view(Query, Rows).
+
+%% The server deletes itself, and init/1 must find no rows. No write may begin before activated/3.
+-spec clear_rows(ledger()) -> ledger().
+clear_rows(#ledger{rows = Rows} = Ledger) -> Ledger#ledger{rows = ?ROWS:clear(Rows)}.
+
+-spec keep_written_rows(ledger()) -> ledger().
+keep_written_rows(#ledger{rows = Rows} = Ledger) -> Ledger#ledger{rows = ?ROWS:keep_write(Rows)}.
+
 %% Timers and messages
 
 %% Stages it for the next step.
@@ -440,9 +466,12 @@ save_posts(#ledger{unsaved = activation, message_edits = Next} = Ledger) when ma
 save_posts(Ledger) ->
     Ledger.
 
-%% The handler is gone, and what it has posted is void unless the table has it.
+%% The handler is gone, and what it has posted is void unless the table has it. Without a state,
+%% the next handler runs init/1 again, which puts its rows again.
 -spec roll_back(ledger()) -> ledger().
-roll_back(Ledger) -> Ledger#ledger{staged = none, held = []}.
+roll_back(#ledger{rows = Rows} = Ledger) ->
+    Kept = case has_state(Ledger) of true -> Rows; false -> ?ROWS:drop_activation(Rows) end,
+    Ledger#ledger{staged = none, held = [], rows = Kept}.
 
 %% Answers the call, unless it has a job for the handler. No callback may be running.
 %% After {erased, Write}, the server has to call save_erasures/2 some time later.
@@ -488,6 +517,7 @@ edit({Edits, Table}, #ledger{message_edits = Next, changes = Changes} = Ledger) 
                   is_deleted = Ledger#ledger.is_deleted andalso not Ledger#ledger.is_blank}.
 
 add_edit(Name, erase, {Erase, Put}) -> {[Name | Erase], Put};
+add_edit(Name, Bytes, {Erase, Put}) when is_binary(Bytes) -> {Erase, [{Name, 0, Bytes} | Put]};
 add_edit(_Name, Row, {Erase, Put}) -> {Erase, [Row | Put]}.
 
 %% Writes
@@ -501,16 +531,28 @@ take_write(Clock, #ledger{unsaved = change, writing = none, requests = Before} =
     State = [First | Rest],
 
     Room = ?MAX_RECORD_BYTES - iolist_size(State),
-    Marks = case Ledger#ledger.is_deleted of true -> #{?DELETED => {0, {ok, []}}}; false -> #{} end,
+    {Format, Marks, RowEdits, Rows} = take_rows(Ledger),
     {Tail, Edits, Requests} = supervisorring_requests:take_write(Clock(), Room, Marks, Before),
-    More = Ledger#ledger.message_edits,
+    WithMessages = maps:fold(fun add_edit/3, Edits, Ledger#ledger.message_edits),
 
-    {[head(Version) | State] ++ [Tail], maps:fold(fun add_edit/3, Edits, More),
+    {[head(Format, Version) | State] ++ [Tail], maps:fold(fun add_edit/3, WithMessages, RowEdits),
      Ledger#ledger{unsaved = nothing, requests = Requests, waiting = [], is_stored = true,
-                   writing = Ledger#ledger.waiting, message_edits = #{}}};
+                   writing = Ledger#ledger.waiting, message_edits = #{}, rows = Rows}};
 %% One write is open at a time, which is what batches the steps.
 take_write(_Clock, #ledger{}) ->
     none.
+
+%% Returns the record's format and marks, which depend on whether it has rows.
+take_rows(#ledger{is_deleted = true, rows = Before}) ->
+    {{Edits, _Bytes}, Rows} = ?ROWS:take_write(without_state, Before),
+    {?FORMAT, #{?DELETED => {0, {ok, []}}}, Edits, Rows};
+take_rows(#ledger{rows = Before}) ->
+    case ?ROWS:take_write(with_state, Before) of
+        {{Edits, 0}, Rows} ->
+            {?FORMAT, #{}, Edits, Rows};
+        {{Edits, Bytes}, Rows} ->
+            {?FORMAT_WITH_ROWS, #{?ROWS_MARK => {0, {ok, Bytes}}}, Edits, Rows}
+    end.
 
 -spec without_largest(supervisorring_checkpoint:edits(), ledger()) ->
           {supervisorring_checkpoint:edits(), ledger()} | none.
@@ -521,10 +563,10 @@ without_largest(Edits, #ledger{requests = Before} = Ledger) ->
     end.
 
 %% Returns the external format of a record up to its state.
-head(Version) when is_integer(Version), Version >= 0, Version < 256 ->
-    <<131, 104, 6, 119, 7, "$server", 97, ?FORMAT, 97, Version>>;
-head(Version) ->
-    <<131, 104, 3, Head/binary>> = term_to_binary({'$server', ?FORMAT, Version}),
+head(Format, Version) when is_integer(Version), Version >= 0, Version < 256 ->
+    <<131, 104, 6, 119, 7, "$server", 97, Format, 97, Version>>;
+head(Format, Version) ->
+    <<131, 104, 3, Head/binary>> = term_to_binary({'$server', Format, Version}),
     <<131, 104, 6, Head/binary>>.
 
 %% After an error the server has to end. Its callers repeat their requests at the next instance,
@@ -536,8 +578,9 @@ written(ok, #ledger{writing = Replies, writes_done = Done} = Ledger) ->
     %% Nobody acknowledges a keyed request. Once it is saved, its handler cannot run again and ask
     %% for the replies of its inner calls.
     Keyed = [Key || #reply{key = {id, {key, _} = Key}} <- Replies],
-    {ok, lists:foldl(fun(Key, Acc) -> release_inner(Key, replies, Acc) end,
-                     Ledger#ledger{writing = none, writes_done = Done + 1}, Keyed)};
+    Saved = Ledger#ledger{writing = none, writes_done = Done + 1,
+                          rows = ?ROWS:written(Ledger#ledger.rows)},
+    {ok, lists:foldl(fun(Key, Acc) -> release_inner(Key, replies, Acc) end, Saved, Keyed)};
 written({error, Refusal}, #ledger{writing = Replies} = Ledger) when is_binary(Refusal) ->
     [send(#reply{to = From, key = Key, result = {failed, {not_saved, Refusal}}}, Ledger)
      || #reply{to = From, key = {id, _} = Key} <- Replies],
@@ -547,8 +590,9 @@ written({error, Why}, _Ledger) ->
 
 %% Returns the kind of rows that is closest to its limit.
 -spec fullness(ledger()) -> fullness().
-fullness(#ledger{requests = Requests, messages = Messages}) ->
-    max({supervisorring_requests:percent_full(Requests), replies}, ?TABLE:fullness(Messages)).
+fullness(#ledger{requests = Requests, messages = Messages, rows = Rows}) ->
+    lists:max([{supervisorring_requests:percent_full(Requests), replies},
+               ?TABLE:fullness(Messages), {?ROWS:percent_full(Rows), rows}]).
 
 -spec writes_done(ledger()) -> non_neg_integer().
 writes_done(#ledger{writes_done = Done}) -> Done.

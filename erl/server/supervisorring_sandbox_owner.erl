@@ -235,7 +235,7 @@ take_instance(Name, #sandbox{instances = Instances} = Sandbox) ->
     {Waiting, Sandbox#sandbox{instances = Rest}}.
 
 launch(Name, Callers, #sandbox{tables = Tables} = Sandbox) when not is_map_key(Name, Tables) ->
-    Table = ets:new(supervisorring_test_table, [public]),
+    Table = ets:new(supervisorring_test_table, [public, ordered_set]),
     supervisorring_test_table:clear(Table),
     launch(Name, Callers, Sandbox#sandbox{tables = Tables#{Name => Table}});
 launch({Sup, _} = Name, Callers, #sandbox{scope = Scope, tables = Tables} = Sandbox) ->

@@ -8,9 +8,10 @@
 -include("../supervisorring.hrl").
 
 -export([tell/3, tell/4, schedule/3, cancel/1, postpone/1, after_save/1, now/0]).
+-export([put_row/3, get_row/2, get_row/3, delete_row/2, rows/1, rows/2]).
 -export([start_link/3]).
 
--export_type([id/0, action/0, started/0, noreply/0]).
+-export_type([id/0, action/0, started/0, noreply/0, row_key/0]).
 
 -type id() :: supervisorring:id().
 %% The id of a server, which is unique in its supervisor.
@@ -25,6 +26,9 @@
 -type noreply() :: {noreply, State :: term()} | {noreply, State :: term(), action()}
                  | {stop, Reason :: term(), State :: term()}.
 %% The result of a callback that does not reply.
+
+-type row_key() :: integer() | binary().
+%% An integer of 64 bits, or a binary of at most 1,024 bytes. Integers sort first.
 
 -callback init(id()) -> started().
 %% Returns the state of a server that has none saved. That state is not saved until it changes.
@@ -58,6 +62,10 @@
 %% Converts what an older version has saved, at an activation or after a reload of the module. It
 %% returns the new state itself, not a tuple with `ok'.
 
+-callback upgrade_row(OldVersion :: pos_integer(), Collection :: atom(), Old :: term()) -> term().
+%% Converts the value of a row that an older version has put, each time that it is read. Without
+%% this callback, such a row is read as it was saved.
+
 -callback terminate(Reason :: term(), State :: term()) -> term().
 %% Runs when the server stops, crashes or is passivated, and at a shutdown if it traps exits.
 %% Nothing that it does is saved.
@@ -71,7 +79,8 @@
 %% Hides parts of the state or the message from crash reports and from `get_status' of `sys'.
 
 -optional_callbacks([handle_cast/2, handle_info/2, handle_continue/2, activate/2, dump/1,
-                     version/0, upgrade/2, terminate/2, code_change/3, format_status/1]).
+                     version/0, upgrade/2, upgrade_row/3, terminate/2, code_change/3,
+                     format_status/1]).
 
 %% @doc Sends the message to `handle_cast/2' of that server. It is saved with the state that the
 %% running handler returns, and then changes its target exactly once. Messages to one server keep
@@ -107,6 +116,33 @@ postpone(Ms) -> supervisorring_posts:postpone(Ms).
 %% Such functions run in their order and at most once. None runs if its callback or the write fails.
 -spec after_save(Function :: fun(() -> term())) -> ok.
 after_save(Function) -> supervisorring_context:after_save(Function).
+
+%% @doc Puts a row beside the state, in place of one with that key. It is saved with the state that
+%% the running callback returns, and not at all if that fails. A row may have 1 MiB, and all rows of
+%% a server 48 MiB. Beyond that, the request fails with `{not_saved, Text}'.
+-spec put_row(Collection :: atom(), row_key(), Value :: term()) -> ok.
+put_row(Collection, Key, Value) -> supervisorring_rows:put(Collection, Key, Value).
+
+%% @doc Returns the value of that row, or `undefined'. A callback sees its own changes.
+-spec get_row(Collection :: atom(), row_key()) -> Value :: term().
+get_row(Collection, Key) -> supervisorring_rows:get(Collection, Key, undefined).
+
+%% @doc Returns the value of that row, or the default.
+-spec get_row(Collection :: atom(), row_key(), Default :: term()) -> Value :: term().
+get_row(Collection, Key, Default) -> supervisorring_rows:get(Collection, Key, Default).
+
+%% @doc Deletes that row, if there is one. It is saved as `put_row/3' is.
+-spec delete_row(Collection :: atom(), row_key()) -> ok.
+delete_row(Collection, Key) -> supervisorring_rows:delete(Collection, Key).
+
+%% @doc Returns all rows of the collection, in the order of their keys.
+-spec rows(Collection :: atom()) -> [{row_key(), Value :: term()}].
+rows(Collection) -> supervisorring_rows:range(Collection, []).
+
+%% @doc Returns rows in the order of their keys. The options `after' and `before' are keys, which
+%% bound the range and are not part of it. `first' or `last' takes so many rows of that range.
+-spec rows(Collection :: atom(), supervisorring_rows:options()) -> [{row_key(), Value :: term()}].
+rows(Collection, Options) -> supervisorring_rows:range(Collection, Options).
 
 %% @doc Returns the time by which timers go, in milliseconds since 1970. That is the ring's time, or
 %% the clock that a test moves. It also works outside of callbacks.

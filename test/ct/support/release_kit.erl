@@ -1,7 +1,7 @@
-%% C nodes of this checkout or of the last release.
+%% Members of this checkout or of the last release.
 -module(release_kit).
 
--export([with_last/1, c_node/4]).
+-export([with_last/1, c_node/4, beam/3]).
 
 %% Gives the function the root of that release, or skips the case.
 with_last(Fun) ->
@@ -19,3 +19,14 @@ c_node(Root, Name, Sup, Join) ->
                      lists:droplast(ring_cluster:run_args(Name)) ++
                          [Root ++ "/priv/libcounter.so", "--supervisor", atom_to_list(Sup),
                           "--join", atom_to_list(Join)]).
+
+%% Starts a BEAM with the application and the program below that root.
+beam(Root, Name, Join) ->
+    Beam = ring_cluster:start_beam(Name),
+    ring_cluster:in(Beam, fun() ->
+        true = code:replace_path(supervisorring, Root ++ "/_build/default/lib/supervisorring/ebin")
+    end),
+    Env = #{program => Root ++ "/priv/ringnode", join => [Join]},
+    {ok, _} = ring_cluster:start_application(Beam, Env),
+    eventually:eventually(Beam, fun ring_cluster:is_ready/0, true, 30000),
+    Beam.

@@ -5,7 +5,7 @@
 -behaviour(supervisorring_server).
 
 -export([init/1, activate/2, dump/1, handle_call/3, handle_cast/2, handle_info/2,
-         handle_continue/2]).
+         handle_continue/2, upgrade_row/3]).
 
 init({_, {init, Path}}) -> {ok, script(Path, #{count => 0})};
 init(_Id) -> {ok, #{count => 0}}.
@@ -23,9 +23,13 @@ steps(Path) ->
 
 dump(State) -> maps:with([count], State).
 
+upgrade_row(Version, _Collection, Value) -> {upgraded, Version, Value}.
+
 handle_call({run, Steps}, _From, Before) ->
     #{count := Count} = State = lists:foldl(fun step/2, Before, Steps),
     {reply, Count, State};
+handle_call({rows, Operations}, _From, State) ->
+    {reply, [row(Operation, State) || Operation <- Operations], State};
 handle_call({large, Bytes}, _From, State) ->
     {reply, binary:copy(<<"x">>, Bytes), step({add, 1}, State)};
 handle_call({stop, Reason}, _From, #{count := Count} = State) ->
@@ -44,6 +48,14 @@ step({add, Amount}, #{count := Count} = State) -> State#{count := Count + Amount
 step({digit, Digit}, #{count := Count} = State) -> State#{count := 10 * Count + Digit};
 step(Step, State) -> _ = effect(Step, State), State.
 
+row({put, Collection, Key, Value}, _) -> supervisorring_server:put_row(Collection, Key, Value);
+row({get, Collection, Key}, _) -> supervisorring_server:get_row(Collection, Key, none);
+row({delete, Collection, Key}, _) -> supervisorring_server:delete_row(Collection, Key);
+row({range, Collection, Options}, _) -> supervisorring_server:rows(Collection, Options);
+row(crash, State) -> effect(raise, State);
+row(delete_self, State) -> effect(delete, State).
+
+effect({row, Operation}, State) -> row(Operation, State);
 effect({note, Path}, _) -> ok = file:write_file(Path, ".", [append, raw]);
 effect({Wait, Path}, _) when Wait =:= block; Wait =:= await ->
     eventually:eventually(fun() -> filelib:is_file(Path) end, true, 60000);

@@ -15,11 +15,15 @@ defmodule ScriptedServer do
   defp script(_id, _callback), do: []
 
   def dump(state), do: Map.take(state, [:count])
+  def upgrade_row(version, _collection, value), do: {:upgraded, version, value}
 
   def handle_call({:run, steps}, _from, state) do
     state = Enum.reduce(steps, state, &step/2)
     {:reply, state.count, state}
   end
+
+  def handle_call({:rows, operations}, _from, state),
+    do: {:reply, Enum.map(operations, &row(&1, state)), state}
 
   def handle_call({:large, bytes}, _from, state),
     do: {:reply, String.duplicate("x", bytes), step({:add, 1}, state)}
@@ -38,6 +42,14 @@ defmodule ScriptedServer do
   defp step({:digit, digit}, state), do: %{state | count: 10 * state.count + digit}
   defp step(step, state), do: tap(state, &effect(step, &1))
 
+  defp row({:put, name, key, value}, _), do: Supervisorring.Server.put_row(name, key, value)
+  defp row({:get, name, key}, _), do: Supervisorring.Server.get_row(name, key, :none)
+  defp row({:delete, name, key}, _), do: Supervisorring.Server.delete_row(name, key)
+  defp row({:range, name, options}, _), do: Supervisorring.Server.rows(name, Enum.to_list(options))
+  defp row(:crash, state), do: effect(:raise, state)
+  defp row(:delete_self, state), do: effect(:delete, state)
+
+  defp effect({:row, operation}, state), do: row(operation, state)
   defp effect({:note, path}, _), do: File.write!(path, ".", [:append, :raw])
   defp effect({:block, path}, _), do: wait_for(path)
   defp effect({:sleep, ms}, _), do: Process.sleep(ms)

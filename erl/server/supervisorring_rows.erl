@@ -1,0 +1,243 @@
+%% The rows of a server, as its running callback sees them. This runs in the handler.
+%%
+%% The callback's own edits are in the process dictionary until its step is reported. Below them lie
+%% the edits that the front has not saved yet, and then the store. The front is asked first, so an
+%% edit that is saved meanwhile is seen twice, and never missed.
+-module(supervisorring_rows).
+
+-export([open/3, close/0, take_change/0]).
+-export([put/3, get/3, delete/2, range/2]).
+
+-type collection() :: supervisorring_row_format:collection().
+-type key() :: supervisorring_row_format:key().
+-type option() :: {'after' | before, key()} | {first | last, non_neg_integer()}.
+-type options() :: [option()] | #{'after' | before => key(), first | last => non_neg_integer()}.
+-export_type([options/0]).
+
+-record(rows, {module :: module(),
+               version :: pos_integer(),
+               host :: supervisorring_host:host(),
+               edits = #{} :: supervisorring_row_table:edits(),
+               edited_bytes = 0 :: non_neg_integer()}).
+
+-record(range, {from :: supervisorring_row_format:name(),
+                until :: supervisorring_row_format:name(),
+                side = first :: supervisorring_row_format:side(),
+                count = infinity :: non_neg_integer() | infinity}).
+
+-define(FORMAT, supervisorring_row_format).
+-define(MAX_ROW_BYTES, (1024 * 1024)).
+%% A larger write would hold up the other servers of its member for seconds.
+-define(MAX_EDITED_BYTES, (8 * 1024 * 1024)).
+%% A page keeps the thread of the port program busy for a few milliseconds.
+-define(PAGE_ROWS, 2000).
+
+%% For the handler
+
+%% The callbacks of that code run from now on. No edit is staged.
+-spec open(module(), Version :: pos_integer(), supervisorring_host:host()) -> ok.
+open(Module, Version, Host) -> set(#rows{module = Module, version = Version, host = Host}).
+
+%% A crash report would show the edits.
+-spec close() -> ok.
+close() ->
+    erase(?MODULE),
+    ok.
+
+%% A callback has returned. Exits if its edits cannot be saved.
+-spec take_change() -> none | supervisorring_row_table:change().
+take_change() ->
+    case erlang:get(?MODULE) of
+        #rows{edits = Edits} = Rows when map_size(Edits) > 0 ->
+            Settled = Rows#rows{edits = #{}, edited_bytes = 0},
+            set(Settled),
+            {Edits, bytes_after(Edits, Settled)};
+        #rows{} ->
+            none
+    end.
+
+bytes_after(Edits, Rows) ->
+    Put = [Row || {_, Bytes} = Row <- maps:to_list(Edits), Bytes =/= erase],
+    Kind = case Put of [] -> names; _ -> replace end,
+    {Before, Old} = find(Kind, maps:keys(Edits), Rows),
+
+    %% Only an edit of the database by hand can make the rows larger than their record says.
+    After = max(0, Before - cost(Old)) + cost(Put),
+    case After > max(Before, supervisorring_row_table:max_bytes()) of
+        true -> refuse("the rows would have ~b bytes, and the limit is 48 MiB", [After]);
+        false -> After
+    end.
+
+cost(Rows) -> lists:sum([?FORMAT:cost(Name, Bytes) || {Name, Bytes} <- Rows]).
+
+%% For a callback
+
+-spec put(collection(), key(), Value :: term()) -> ok.
+put(Collection, Key, Value) ->
+    #rows{version = Version} = Rows = rows(put_row),
+    case ?FORMAT:encode(Version, Value) of
+        Bytes when byte_size(Bytes) > ?MAX_ROW_BYTES ->
+            refuse("the row has ~b bytes, and the limit is 1 MiB", [byte_size(Bytes)]);
+        Bytes ->
+            stage(?FORMAT:name(Collection, Key), Bytes, Rows)
+    end.
+
+-spec delete(collection(), key()) -> ok.
+delete(Collection, Key) -> stage(?FORMAT:name(Collection, Key), erase, rows(delete_row)).
+
+stage(Name, Edit, #rows{edits = Edits, edited_bytes = Before} = Rows) ->
+    Replaced = case Edits of #{Name := Old} -> cost_of_edit(Name, Old); #{} -> 0 end,
+    case Before - Replaced + cost_of_edit(Name, Edit) of
+        Bytes when Bytes > ?MAX_EDITED_BYTES ->
+            refuse("the callback changes more than 8 MiB of rows", []);
+        Bytes ->
+            set(Rows#rows{edits = Edits#{Name => Edit}, edited_bytes = Bytes})
+    end.
+
+cost_of_edit(Name, erase) -> ?FORMAT:cost(Name, <<>>);
+cost_of_edit(Name, Bytes) -> ?FORMAT:cost(Name, Bytes).
+
+-spec get(collection(), key(), Default :: term()) -> term().
+get(Collection, Key, Default) ->
+    Rows = rows(get_row),
+    case find(names, [?FORMAT:name(Collection, Key)], Rows) of
+        {_Size, [{_Name, Bytes}]} -> value(Collection, Bytes, Rows);
+        {_Size, []} -> Default
+    end.
+
+-spec range(collection(), options()) -> [{key(), Value :: term()}].
+range(Collection, Options) ->
+    Rows = rows(rows),
+    #range{from = From, until = Until, side = Side, count = Count} = Range =
+        parse(Collection, Options),
+    #{stored := Stored, edits := Edits} = view({Side, ?PAGE_ROWS, From, Until}, Rows),
+
+    Found = case Stored of
+                none -> take(Count, overlay([], Edits, Side));
+                some -> pages(Range, Edits, Rows)
+            end,
+    [{?FORMAT:key(Name), value(Collection, Bytes, Rows)}
+     || {Name, Bytes} <- from_side(Side, Found)].
+
+value(Collection, Bytes, #rows{module = Module, version = Own}) ->
+    {Version, Saved} = ?FORMAT:decode(Bytes),
+    case Version < Own andalso supervisorring_code:exports(Module, upgrade_row, 3) of
+        true -> supervisorring_structs:complete(Module:upgrade_row(Version, Collection, Saved));
+        false -> supervisorring_structs:complete(Saved)
+    end.
+
+%% Options
+
+parse(Collection, Options) when is_map(Options) ->
+    parse(Collection, maps:to_list(Options));
+parse(Collection, Options) when is_list(Options) ->
+    {From, Until} = ?FORMAT:bounds(Collection),
+    lists:foldl(fun(Option, Range) -> option(Option, Collection, Range) end,
+                #range{from = From, until = Until}, Options);
+parse(_Collection, Other) ->
+    bad_option(Other).
+
+%% The empty binary is a key, so only these two are blank.
+option({Name, Blank}, _Collection, Range)
+  when Blank =:= nil orelse Blank =:= undefined,
+       Name =:= 'after' orelse Name =:= before orelse Name =:= first orelse Name =:= last ->
+    Range;
+%% No name lies between a name and that name with a zero byte.
+option({'after', Key}, Collection, Range) ->
+    Range#range{from = <<(?FORMAT:name(Collection, Key))/binary, 0>>};
+option({before, Key}, Collection, Range) ->
+    Range#range{until = ?FORMAT:name(Collection, Key)};
+option({Side, Count}, _Collection, #range{count = infinity} = Range)
+  when Side =:= first orelse Side =:= last, is_integer(Count), Count >= 0 ->
+    Range#range{side = Side, count = Count};
+option(Other, _Collection, _Range) ->
+    bad_option(Other).
+
+-spec bad_option(term()) -> no_return().
+bad_option(Bad) ->
+    error({supervisorring, {bad_option, Bad},
+           {expected, <<"after: key, before: key, and either first: count or last: count">>}}).
+
+%% Reading
+
+%% Returns the size of all rows before this callback, and the rows of those names.
+find(Kind, Names, Rows) ->
+    #{bytes := Size, stored := Stored, edits := Edits} = view({Kind, Names}, Rows),
+    Unknown = [Name || Stored =:= some, Name <- Names, not is_map_key(Name, Edits)],
+    case {Kind, Unknown} of
+        {names, []} -> {Size, overlay([], Edits, first)};
+        _ -> {Size, overlay(read({Kind, Unknown}, Rows), Edits, first)}
+    end.
+
+%% Returns the rows in the order of their distance from the range's side.
+pages(#range{count = Count, from = From, until = Until}, _Edits, _Rows)
+  when Count =:= 0; From >= Until ->
+    [];
+pages(#range{from = From, until = Until, side = Side, count = Count} = Range, Edits, Rows) ->
+    %% Each edit may erase a row of the page.
+    Asked = case Count of
+                infinity -> ?PAGE_ROWS;
+                _ -> min(?PAGE_ROWS, Count + length([erase || erase <- maps:values(Edits)]))
+            end,
+    Page = read({Side, Asked, From, Until}, Rows),
+
+    case length(Page) < Asked of
+        true ->
+            take(Count, overlay(Page, Edits, Side));
+        false ->
+            #range{from = RestFrom, until = RestUntil} = Rest = beyond(Page, Range),
+            Later = supervisorring_row_table:select({Side, Asked, RestFrom, RestUntil}, Edits),
+            Found = take(Count, overlay(Page, maps:without(maps:keys(Later), Edits), Side)),
+            Found ++ pages(Rest#range{count = less(Count, length(Found))}, Later, Rows)
+    end.
+
+beyond(Page, #range{side = first} = Range) ->
+    {Last, _Bytes} = lists:last(Page),
+    Range#range{from = <<Last/binary, 0>>};
+beyond([{First, _Bytes} | _], #range{side = last} = Range) ->
+    Range#range{until = First}.
+
+overlay(Stored, Edits, Side) ->
+    All = maps:to_list(maps:merge(maps:from_list(Stored), Edits)),
+    from_side(Side, lists:sort([Row || {_, Bytes} = Row <- All, Bytes =/= erase])).
+
+from_side(first, Rows) -> Rows;
+from_side(last, Rows) -> lists:reverse(Rows).
+
+take(infinity, Rows) -> Rows;
+take(Count, Rows) -> lists:sublist(Rows, Count).
+
+less(infinity, _Taken) -> infinity;
+less(Count, Taken) -> Count - Taken.
+
+%% Returns the front's view with this callback's edits on top.
+view(Query, #rows{edits = Own}) ->
+    #{edits := Unsaved} = View = supervisorring_context:ask_front(view_rows, Query),
+    View#{edits := maps:merge(Unsaved, supervisorring_row_table:select(Query, Own))}.
+
+%% A binary describes damage or a refusal. After any other error this instance may have been
+%% replaced, so the front ends as after a failed write, and no callback can catch that.
+read(Query, #rows{host = Host}) ->
+    case supervisorring_host:read_rows(Query, Host) of
+        {ok, SideRows} -> [{Name, Bytes} || {Name, _Due, Bytes} <- SideRows];
+        {error, Text} when is_binary(Text) -> exit({not_saved, Text});
+        {error, Outage} -> supervisorring_context:ask_front(store_failed, Outage)
+    end.
+
+%% The callback
+
+rows(Function) ->
+    case supervisorring_context:is_saved() of
+        true ->
+            erlang:get(?MODULE);
+        false ->
+            error({supervisorring, {not_in_a_handler, Function},
+                   {expected, <<"a callback of a server on demand, other than terminate/2">>}})
+    end.
+
+set(Rows) ->
+    erlang:put(?MODULE, Rows),
+    ok.
+
+-spec refuse(io:format(), [term()]) -> no_return().
+refuse(Format, Args) -> exit({not_saved, iolist_to_binary(io_lib:format(Format, Args))}).

@@ -1,4 +1,5 @@
-# Follows the README in a new Mix project, block by block and with no further configuration.
+# Follows the README in a new Mix project, block by block and with no further configuration, and
+# then the guides that continue its example.
 # run.sh starts it in namespaces of its own, in a folder that has the checkout as `supervisorring`.
 Code.require_file("terminal.exs", __DIR__)
 import ExUnit.Assertions
@@ -6,20 +7,24 @@ import ExUnit.Assertions
 # Only `make demo` and `make test` are left out.
 [
   ["sh", "make demo" <> _],
-  ["elixir", server],
-  ["cpp", cpp],
-  ["sh", c_node],
+  ["elixir", meters],
+  ["cpp", meter_class],
+  ["sh", meter_node],
+  ["elixir", counters],
   ["elixir mix", dependency],
-  ["elixir config", config],
-  ["elixir", tree],
-  ["sh", iex],
-  ["elixir", call],
-  ["sh", install],
-  ["sh", release],
-  ["sh", job]
+  ["elixir config", config]
 ] = Terminal.blocks("README.md")
 
-[["elixir config", production] | _] = Terminal.blocks("guides/deploying.md")
+[iex] = Regex.run(~r/iex --name [^`]+/, File.read!(Path.join(__DIR__, "../../README.md")))
+[_, server, tree, call] = Regex.run(~r/(.*^end\n)\n(.*)^(Supervisorring.call.*)/ms, counters)
+
+# The guides continue with the README's Counter.
+[["cpp", counter_class], ["sh", counter_node]] =
+  Enum.take(Terminal.blocks("guides/cpp-workers.md"), -2)
+
+[["elixir config", production], _bootstrap, ["sh", release], ["sh", job]] =
+  Terminal.blocks("guides/deploying.md")
+
 assert String.starts_with?(production, String.trim(config) <> ",\n  bootstrap: ")
 [["elixir", classic] | _] = Terminal.blocks("guides/migrating.md")
 
@@ -32,17 +37,34 @@ if not File.exists?("mix.exs") do
   File.write!("config/runtime.exs", config)
 end
 
-File.write!("lib/counter.ex", server)
-Terminal.edit("lib/my_app/application.ex", ~r/children = \[.*start_link\(children.*?\)/s, tree)
+# The examples are pasted into IEx, so the project starts no supervisor yet.
+application = "lib/my_app/application.ex"
+start = ~r/children = \[.*start_link\(children.*?\)/s
+no_children = "children = []\nSupervisor.start_link(children, strategy: :one_for_one)"
+Terminal.edit(application, start, no_children)
+File.rm_rf!("lib/counter.ex")
 
-# A named node, and the C node beside it
 dev1 = Terminal.open(iex)
-assert Terminal.type(dev1, call) == List.last(Regex.run(~r/# => (.*)/, call))
+promised = &List.last(Regex.run(~r/# => (.*)/, &1))
+assert Terminal.type(dev1, meters) == promised.(meters)
+
+# A meter moves to the C node with its value, and comes back when that node leaves.
+File.write!("meter.cpp", meter_class)
+cpp1 = Terminal.open(meter_node)
+Terminal.await(cpp1, "listens on")
+owner = ":supervisorring.find(Meters, :heat)"
+reads_21_on = &~s[#{owner} == :"#{&1}@127.0.0.1" and GenServer.call({:heat, #{owner}}, :get) == 21]
+Terminal.eventually(dev1, reads_21_on.("cpp1"))
+Terminal.run("ringnode leave --name cpp1@127.0.0.1")
+Terminal.await(cpp1, :exit)
+Terminal.eventually(dev1, reads_21_on.("dev1"))
+
+# The servers, and the C node beside them
+assert Terminal.type(dev1, counters) == promised.(counters)
 increment_all = "Enum.uniq(for id <- 1..30, do: Supervisorring.call(Counters, id, :increment))"
 assert Terminal.type(dev1, increment_all) == "[1]"
-Terminal.run(install)
-File.write!("counter.cpp", cpp)
-Terminal.await(Terminal.open(c_node), "listens on")
+File.write!("counter.cpp", counter_class)
+Terminal.await(Terminal.open(counter_node), "listens on")
 
 Terminal.eventually(dev1, """
 Enum.each(1..30, &Supervisorring.call(Counters, &1, :get))
@@ -61,6 +83,10 @@ for move <- ~w(drain undrain) do
   Terminal.run("ringnode resume --name dev1@127.0.0.1")
   Terminal.eventually(dev1, "Enum.all?(1..30, &(Supervisorring.call(Counters, &1, :get) == 0))")
 end
+
+# From here on, the server is a part of the application.
+File.write!("lib/counter.ex", server)
+Terminal.edit(application, start, tree)
 
 # Unnamed nodes
 unnamed = Terminal.open("iex -S mix")

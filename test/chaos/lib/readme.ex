@@ -1,13 +1,18 @@
 defmodule Chaos.Readme do
   @moduledoc "Reads the examples of a checkout's README, so that the tests run what it shows."
 
+  # The guide has the README's server in C++.
+  @pages ~w(README.md guides/cpp-workers.md)
+
   @doc "Returns the first code block with the language tag that contains the text."
   @spec block(Path.t(), String.t(), String.t()) :: String.t()
   def block(checkout, tag, text) do
+    pages = Enum.map_join(@pages, &File.read!("#{checkout}/#{&1}"))
+
     ~r/^```#{tag}\n(.*?)^```/ms
-    |> Regex.scan(File.read!("#{checkout}/README.md"), capture: :all_but_first)
+    |> Regex.scan(pages, capture: :all_but_first)
     |> Enum.concat()
-    |> Enum.find(&(&1 =~ text)) || raise "README.md has no #{tag} block with #{text}"
+    |> Enum.find(&(&1 =~ text)) || raise "#{inspect(@pages)} have no #{tag} block with #{text}"
   end
 
   @spec config(Path.t()) :: String.t()
@@ -19,10 +24,10 @@ defmodule Chaos.Readme do
   def settings(checkout),
     do: Config.Reader.eval!("README.md", config(checkout), env: :prod)[:supervisorring]
 
-  @doc "Returns the arguments of a shell command."
+  @doc "Returns the arguments of a shell command that builds or runs the C++ server."
   @spec arguments(Path.t(), String.t()) :: [String.t()]
   def arguments(checkout, command) do
-    script = checkout |> block("sh", command) |> String.replace("\\\n", " ")
+    script = checkout |> block("sh", "libcounter.so") |> String.replace("\\\n", " ")
     [_, line] = Regex.run(~r/^#{Regex.escape(command)} ([^#&\n]*)/m, script)
     OptionParser.split(line)
   end

@@ -1,6 +1,6 @@
 defmodule Chaos.Deploys.Release do
   @moduledoc """
-  Builds the README's Elixir example as a Mix release, and its C++ example as a shared library. The
+  Builds the README's server as a Mix release, and its C++ counterpart as a shared library. The
   configuration gains only what a platform provides: a volume, a probe's port and a database.
   """
   alias Chaos.Readme
@@ -31,15 +31,15 @@ defmodule Chaos.Deploys.Release do
   end
 
   defp sources(checkout) do
-    server = Readme.block(checkout, "elixir", "defmodule Counter")
-    tree = Readme.block(checkout, "elixir", "children = ")
-    [children] = Regex.run(~r/^children = .*?\]$/ms, tree)
+    example = Readme.block(checkout, "elixir", "defmodule Counter")
+    [server] = Regex.run(~r/^defmodule .*?^end$/ms, example)
+    [children] = Regex.run(~r/^children = .*?\]$/ms, example)
 
     %{
       "Makefile" => makefile(checkout),
       "mix.exs" => project(checkout),
       "config/runtime.exs" => Readme.config(checkout) <> @platform,
-      "counter.cpp" => Readme.block(checkout, "cpp", "SUPERVISORRING_WORKERS"),
+      "counter.cpp" => Readme.block(checkout, "cpp", "add<Counter>"),
       "lib/counter.ex" => server,
       "lib/discovery.ex" => File.read!(Path.join(__DIR__, "../node/discovery.ex")),
       "lib/shop.ex" => application(children)

@@ -9,6 +9,7 @@ BEGIN {
 }
 /^# / { next }
 /^## / { print ".SH " toupper(text(substr($0, 4))); next }
+/^### / { print ".SS " text(substr($0, 5)); next }
 /^\|[-| ]+\|$/ { next }
 /^\|/ {
   cells = split(substr($0, 3, length($0) - 4), cell, / *\| */)
@@ -21,6 +22,8 @@ BEGIN {
 }
 { in_table = 0 }
 /^$/ { print ".PP"; next }
+/^- / { print ".IP \\(bu 2\n" text(substr($0, 3)); next }
+/^ / { sub(/^ +/, "") }
 { print text($0) }
 
 # Without marks of Markdown; a link is its title.

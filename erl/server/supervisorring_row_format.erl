@@ -20,8 +20,8 @@
 -define(SIGN_BIT, (1 bsl 63)).
 %% A whole name has to fit into an entry of PostgreSQL's index.
 -define(MAX_KEY_BYTES, 1024).
-%% It bounds the number of rows, each of which takes time and memory when a member catches up.
--define(OVERHEAD_BYTES, 64).
+%% It bounds the number of rows, since a backup or a member that catches up takes all in one step.
+-define(LEAST_COST, 256).
 
 %% Raises an error that names what is no collection or key.
 -spec name(collection(), key()) -> name().
@@ -68,4 +68,4 @@ decode(Bytes) ->
 
 %% Returns how much the row counts toward the limits.
 -spec cost(name(), Bytes :: binary()) -> pos_integer().
-cost(Name, Bytes) -> byte_size(Name) + byte_size(Bytes) + ?OVERHEAD_BYTES.
+cost(Name, Bytes) -> max(?LEAST_COST, byte_size(Name) + byte_size(Bytes)).

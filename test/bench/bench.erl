@@ -40,7 +40,7 @@ main() ->
     {ok, Cookie} = file:read_file(filename:join(Dir, "cookie")),
     erlang:set_cookie(binary_to_atom(Cookie)),
     Rows = [{"calls", fun calls/1}]
-        ++ bench_store:rows() ++ bench_actors:rows() ++ bench_postgres:rows()
+        ++ bench_store:rows() ++ bench_actors:rows() ++ bench_postgres:rows() ++ bench_rows:rows()
         ++ bench_quorum:rows() ++ bench_handlers:rows() ++ bench_timers:rows()
         ++ bench_isolation:rows() ++ bench_lives:rows() ++ bench_children:rows()
         ++ bench_distance:rows(),

@@ -4,7 +4,7 @@
 build=$(cd "$1" && pwd)
 shift
 
-beam_rows="calls actor_reads actor_saves pooler database growth checkpoints"
+beam_rows="calls actor_reads actor_saves pooler database growth checkpoints rows"
 beam_rows="$beam_rows handlers saves synced megabyte moves bystander fill"
 beam_rows="$beam_rows rewritten transfers idle timers pending isolation"
 beam_rows="$beam_rows first receipts undue supervisors waiting thirty children distance"

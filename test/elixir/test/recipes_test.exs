@@ -8,6 +8,7 @@ defmodule RecipesTest do
   @modules [
     {"recipes.md", ~w(Renderer Video Session Door SavedDoor)},
     {"horde.md", ~w(ImportedAccount)},
+    {"changing-state.md", ~w(Sales)},
     {"slow-services.md", ~w(Gateway Order Payment)}
   ]
   @supervisors [
@@ -15,6 +16,7 @@ defmodule RecipesTest do
     {Sessions, Session},
     {Doors, SavedDoor},
     {Accounts, ImportedAccount},
+    {AllSales, Sales},
     {Payments, Payment},
     {Orders, Order}
   ]
@@ -37,6 +39,7 @@ defmodule RecipesTest do
       assert call(node, Accounts, id, :balance) == 500
       assert call(node, Videos, {:cancelled, id}, {:render, 600}) == :ok
       assert call(node, Videos, {:cancelled, id}, :cancel) == :ok
+      for buyer <- ~w(ada ben cleo), do: assert(call(node, AllSales, id, {:add, buyer}) == :ok)
       assert call(node, Sessions, {:lasting, id}, {:log_in, "ada", @day}) == :ok
       assert call(node, Doors, {:lasting, id}, {:open, @day}) == :ok
       assert call(node, Orders, {:waiting, id}, {:pay, "down"}) == :ok
@@ -57,6 +60,7 @@ defmodule RecipesTest do
     for id <- @ids do
       assert call(node, Accounts, id, :balance) == 500
       assert call(node, Videos, {:cancelled, id}, :status) == :cancelled
+      assert call(node, AllSales, id, {:page, nil}) == [{2, "ben"}, {3, "cleo"}]
       assert call(node, Sessions, {:lasting, id}, :user) == "ada"
       assert call(node, Doors, {:lasting, id}, :get) == {:open, 1}
       assert call(node, Orders, {:waiting, id}, :status) == :paying

@@ -7,19 +7,19 @@ import ExUnit.Assertions
 # Only `make demo` and `make test` are left out.
 [
   ["sh", "make demo" <> _],
-  ["elixir", meters],
-  ["cpp", meter_class],
-  ["sh", meter_node],
   ["elixir", counters],
+  ["cpp", counter_class],
+  ["sh", counter_node],
+  ["elixir", pages],
   ["elixir mix", dependency],
   ["elixir config", config]
 ] = Terminal.blocks("README.md")
 
 [iex] = Regex.run(~r/iex --name [^`]+/, File.read!(Path.join(__DIR__, "../../README.md")))
-[_, server, tree, call] = Regex.run(~r/(.*^end\n)\n(.*)^(Supervisorring.call.*)/ms, counters)
+[_, server, tree, call] = Regex.run(~r/(.*^end\n)\n(.*)^(Supervisorring.call.*)/ms, pages)
 
-# The guides continue with the README's Counter.
-[["cpp", counter_class], ["sh", counter_node]] =
+# The guides continue with the README's Page.
+[["cpp", page_class], ["sh", page_node]] =
   Enum.take(Terminal.blocks("guides/cpp-workers.md"), -2)
 
 [["elixir config", production], _bootstrap, ["sh", release], ["sh", job]] =
@@ -42,17 +42,17 @@ application = "lib/my_app/application.ex"
 start = ~r/children = \[.*start_link\(children.*?\)/s
 no_children = "children = []\nSupervisor.start_link(children, strategy: :one_for_one)"
 Terminal.edit(application, start, no_children)
-File.rm_rf!("lib/counter.ex")
+File.rm_rf!("lib/page.ex")
 
 dev1 = Terminal.open(iex)
 promised = &List.last(Regex.run(~r/# => (.*)/, &1))
-assert Terminal.type(dev1, meters) == promised.(meters)
+assert Terminal.type(dev1, counters) == promised.(counters)
 
-# A meter moves to the C node with its value, and comes back when that node leaves.
-File.write!("meter.cpp", meter_class)
-cpp1 = Terminal.open(meter_node)
+# A counter moves to the C node with its value, and comes back when that node leaves.
+File.write!("counter.cpp", counter_class)
+cpp1 = Terminal.open(counter_node)
 Terminal.await(cpp1, "listens on")
-owner = ":supervisorring.find(Meters, :heat)"
+owner = ":supervisorring.find(Counters, :heat)"
 reads_21_on = &~s[#{owner} == :"#{&1}@127.0.0.1" and GenServer.call({:heat, #{owner}}, :get) == 21]
 Terminal.eventually(dev1, reads_21_on.("cpp1"))
 Terminal.run("ringnode leave --name cpp1@127.0.0.1")
@@ -60,15 +60,15 @@ Terminal.await(cpp1, :exit)
 Terminal.eventually(dev1, reads_21_on.("dev1"))
 
 # The servers, and the C node beside them
-assert Terminal.type(dev1, counters) == promised.(counters)
-increment_all = "Enum.uniq(for id <- 1..30, do: Supervisorring.call(Counters, id, :increment))"
+assert Terminal.type(dev1, pages) == promised.(pages)
+increment_all = "Enum.uniq(for id <- 1..30, do: Supervisorring.call(Pages, id, :increment))"
 assert Terminal.type(dev1, increment_all) == "[1]"
-File.write!("counter.cpp", counter_class)
-Terminal.await(Terminal.open(counter_node), "listens on")
+File.write!("page.cpp", page_class)
+Terminal.await(Terminal.open(page_node), "listens on")
 
 Terminal.eventually(dev1, """
-Enum.each(1..30, &Supervisorring.call(Counters, &1, :get))
-Enum.any?(Supervisorring.which_children(Counters), &(node(elem(&1, 1)) != node()))
+Enum.each(1..30, &Supervisorring.call(Pages, &1, :get))
+Enum.any?(Supervisorring.which_children(Pages), &(node(elem(&1, 1)) != node()))
 """)
 
 assert Terminal.type(dev1, increment_all) == "[2]"
@@ -78,14 +78,14 @@ assert Terminal.type(dev1, call) == "2"
 for move <- ~w(drain undrain) do
   Terminal.type(dev1, increment_all)
   Terminal.run("ringnode pause --name dev1@127.0.0.1")
-  Terminal.type(dev1, "for id <- 1..30, do: Supervisorring.call(Counters, id, {:reset_in, 1})")
+  Terminal.type(dev1, "for id <- 1..30, do: Supervisorring.call(Pages, id, {:reset_in, 1})")
   Terminal.run("ringnode #{move} --name cpp1@127.0.0.1 && sleep 2")
   Terminal.run("ringnode resume --name dev1@127.0.0.1")
-  Terminal.eventually(dev1, "Enum.all?(1..30, &(Supervisorring.call(Counters, &1, :get) == 0))")
+  Terminal.eventually(dev1, "Enum.all?(1..30, &(Supervisorring.call(Pages, &1, :get) == 0))")
 end
 
 # From here on, the server is a part of the application.
-File.write!("lib/counter.ex", server)
+File.write!("lib/page.ex", server)
 Terminal.edit(application, start, tree)
 
 # Unnamed nodes
@@ -104,7 +104,7 @@ first = Terminal.open("cd my_app && bin/my_app start_iex", host.(1))
 assert Terminal.type(first, call) =~ ~r/^\{:timeout, .*unavailable: ".*cluster_size/
 second = Terminal.open("cd second_host && bin/my_app start_iex", host.(2))
 assert Terminal.type(second, ~s[Node.connect(:"app1@127.0.0.1")]) == "true"
-Terminal.eventually(first, ~s[Supervisorring.call(Counters, "page-17", :get) == 0])
+Terminal.eventually(first, ~s[Supervisorring.call(Pages, "page-17", :get) == 0])
 assert Terminal.type(first, call) == "1"
 
 # A job, without and with the application's supervision tree
@@ -141,6 +141,6 @@ File.cd!("with_tls")
 [third, fourth] = for n <- [3, 4], do: Terminal.open(variable <> "bin/my_app start_iex", host.(n))
 assert Terminal.type(third, ":init.get_argument(:proto_dist)") =~ "inet_tls"
 Terminal.eventually(fourth, ~s[Node.connect(:"app3@127.0.0.1")])
-Terminal.eventually(third, ~s[Supervisorring.call(Counters, "page-17", :get) == 0])
+Terminal.eventually(third, ~s[Supervisorring.call(Pages, "page-17", :get) == 0])
 assert Terminal.run(variable <> job, host.(3)) == "1\n"
 assert Terminal.run(variable <> String.replace(job, "eval", "rpc"), host.(3)) == "2\n"

@@ -27,7 +27,7 @@ defmodule Chaos.Readme do
   @doc "Returns the arguments of a shell command that builds or runs the C++ server."
   @spec arguments(Path.t(), String.t()) :: [String.t()]
   def arguments(checkout, command) do
-    script = checkout |> block("sh", "libcounter.so") |> String.replace("\\\n", " ")
+    script = checkout |> block("sh", "libpage.so") |> String.replace("\\\n", " ")
     [_, line] = Regex.run(~r/^#{Regex.escape(command)} ([^#&\n]*)/m, script)
     OptionParser.split(line)
   end

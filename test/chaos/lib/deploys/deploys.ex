@@ -46,7 +46,7 @@ defmodule Chaos.Deploys do
   end
 
   defp fill(plan, pod) do
-    Archive.write_backup("backup", Counters, Stream.map(1..plan.states, &{&1, %{value: &1}}))
+    Archive.write_backup("backup", Pages, Stream.map(1..plan.states, &{&1, %{value: &1}}))
     arguments = ~w(restore --name #{pod.node} --timeout 60s backup)
 
     case System.cmd("#{plan.checkout}/priv/ringnode", arguments, stderr_to_stdout: true) do

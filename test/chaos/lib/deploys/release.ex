@@ -31,7 +31,7 @@ defmodule Chaos.Deploys.Release do
   end
 
   defp sources(checkout) do
-    example = Readme.block(checkout, "elixir", "defmodule Counter")
+    example = Readme.block(checkout, "elixir", "defmodule Page")
     [server] = Regex.run(~r/^defmodule .*?^end$/ms, example)
     [children] = Regex.run(~r/^children = .*?\]$/ms, example)
 
@@ -39,8 +39,8 @@ defmodule Chaos.Deploys.Release do
       "Makefile" => makefile(checkout),
       "mix.exs" => project(checkout),
       "config/runtime.exs" => Readme.config(checkout) <> @platform,
-      "counter.cpp" => Readme.block(checkout, "cpp", "add<Counter>"),
-      "lib/counter.ex" => server,
+      "page.cpp" => Readme.block(checkout, "cpp", "add<Page>"),
+      "lib/page.ex" => server,
       "lib/discovery.ex" => File.read!(Path.join(__DIR__, "../node/discovery.ex")),
       "lib/shop.ex" => application(children)
     }
@@ -48,10 +48,10 @@ defmodule Chaos.Deploys.Release do
 
   defp makefile(checkout) do
     """
-    all: release libcounter.so
+    all: release libpage.so
     release:
     \tmix release --overwrite
-    libcounter.so: counter.cpp $(wildcard #{checkout}/cnode/include/supervisorring/*.h)
+    libpage.so: page.cpp $(wildcard #{checkout}/cnode/include/supervisorring/*.h)
     \tg++ -I#{checkout}/cnode/include #{Enum.join(Readme.arguments(checkout, "g++"), " ")}
     """
   end

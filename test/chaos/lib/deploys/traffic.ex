@@ -90,7 +90,7 @@ defmodule Chaos.Deploys.Traffic do
     began = now()
 
     try do
-      :erpc.call(node, Supervisorring, :call, [Counters, id, request], 15_000)
+      :erpc.call(node, Supervisorring, :call, [Pages, id, request], 15_000)
     catch
       _class, reason ->
         text = "A call through #{node} failed at #{Time.utc_now()}: #{inspect(reason)}"

@@ -20,7 +20,7 @@ all() ->
      a_killed_target_gets_its_message_once, a_missing_supervisor_is_named, an_endless_loop_is_named,
      callers_follow_their_own_messages, servers_are_found_listed_and_removed,
      an_activation_may_use_other_servers, a_failed_activation_fails_its_callers,
-     a_single_server_reads_its_own_clock, bad_input_is_named].
+     a_single_server_reads_its_own_clock, a_server_may_take_only_messages, bad_input_is_named].
 
 init_per_testcase(_Case, Config) ->
     ok = supervisorring_sandbox:start(?SUPERVISORS),
@@ -230,6 +230,17 @@ a_single_server_reads_its_own_clock(_Config) ->
     advance(?DAY),
     'Elixir.Supervisorring.Test':advance(Pid, 7),
     ?assertEqual(Began + 7, Read()).
+
+%% The sandbox refused a module without handle_call/3, which a ring runs.
+a_server_may_take_only_messages(_Config) ->
+    dropin_kit:define(mailer, "init(_) -> {ok, []}. "
+                              "handle_cast(To, S) -> To ! sent, {noreply, S}."),
+    ok = supervisorring_sandbox:stop(),
+    ok = supervisorring_sandbox:start([{mailers, mailer}]),
+
+    supervisorring:cast(mailers, 1, self()),
+    settle(),
+    ?assertEqual(sent, receive Message -> Message after 0 -> none end).
 
 bad_input_is_named(_Config) ->
     Start = fun supervisorring_sandbox:start/1,

@@ -37,7 +37,7 @@
 call(Sup, Id, Request, Given) ->
     Options = options(Given),
     Deadline = supervisorring_deadline:from_timeout(maps:get(timeout, Options, ?TIMEOUT_MS)),
-    try
+    as_call([Sup, Id, Request, Given], fun() ->
         IsOnDemand = supervisorring_on_demand:await(Sup, Deadline),
         Timeout = supervisorring_deadline:left(Deadline),
         case IsOnDemand of
@@ -47,10 +47,7 @@ call(Sup, Id, Request, Given) ->
                 supervisorring_call:call(Sup, Id, Request, Timeout);
             false -> error({supervisorring, {not_on_demand, Sup}, {options, Given}})
         end
-    catch
-        exit:{Reason, {supervisorring, _, _}} ->
-            exit({Reason, {supervisorring, call, [Sup, Id, Request, Given]}})
-    end.
+    end).
 
 -spec call_in_sandbox(supervisorring:sup(), supervisorring:id(), Request :: term(),
                       timeout() | [supervisorring_on_demand:option()],
@@ -58,11 +55,14 @@ call(Sup, Id, Request, Given) ->
 call_in_sandbox(Sup, Id, Request, Given, Sandbox) ->
     Options = options(Given),
     Timeout = min(maps:get(timeout, Options, ?TIMEOUT_MS), ?LONGEST_TIMEOUT_MS),
-    try
+    as_call([Sup, Id, Request, Given], fun() ->
         attempt((new_call(Sup, Id, Request, Timeout, Options))#call{sandbox = Sandbox})
-    catch
-        exit:{Reason, {supervisorring, _, _}} ->
-            exit({Reason, {supervisorring, call, [Sup, Id, Request, Given]}})
+    end).
+
+%% An exit of any step names the call as the user has made it.
+as_call(Args, Steps) ->
+    try Steps()
+    catch exit:{Reason, {supervisorring, _, _}} -> exit({Reason, {supervisorring, call, Args}})
     end.
 
 options(All) when is_list(All) ->

@@ -205,7 +205,7 @@ deliver_cast(#request{sup = Sup, id = Id} = Cast) ->
 %% The gate beside a cached instance says so if the child is elsewhere by now.
 cast_to_known(#request{sup = Sup, id = Id, what = {How, _}} = Cast) ->
     Pid = supervisorring_places:pid({Sup, Id}),
-    case is_pid(Pid) andalso is_up(node(Pid), Cast) of
+    case is_pid(Pid) andalso is_still_there(Pid, Cast) of
         true ->
             case How =:= late andalso has_gate(Sup, node(Pid)) of
                 true -> enter(node(Pid), make_ref(), Cast);
@@ -215,8 +215,10 @@ cast_to_known(#request{sup = Sup, id = Id, what = {How, _}} = Cast) ->
             find(Cast)
     end.
 
-is_up(Node, Request) ->
-    supervisorring_liveness:is_known_up(Node) orelse guessed_owner(Request) =:= Node.
+%% A member that leaves clears the cache, and may do so while the guess takes its round trip.
+is_still_there(Pid, #request{sup = Sup, id = Id} = Request) ->
+    supervisorring_liveness:is_known_up(node(Pid)) orelse
+        guessed_owner(Request) =:= node(Pid) andalso supervisorring_places:pid({Sup, Id}) =:= Pid.
 
 %% On a member: for its clients, too.
 -spec place(supervisorring:sup(), supervisorring:id()) -> place().
@@ -336,8 +338,10 @@ activated(Pid, #request{sup = Sup, id = Id} = Request) ->
     supervisorring_places:learn({Sup, Id}, Place),
     case Place of undefined -> again(Request); _ -> go(Place, Request) end.
 
-find_at_owner(#request{sup = Sup, id = Id} = Request) ->
-    Guess = guessed_owner(Request),
+%% A guess may name a member that has left and is about to halt. A cast that its gate does not
+%% answer cannot be repeated, so it goes only where the child has been seen.
+find_at_owner(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
+    Guess = case How of cast -> undecided; _ -> guessed_owner(Request) end,
     {Place, Guessed} = case Guess =/= undecided andalso has_gate(Sup, Guess) of
                            true -> {{gate, Guess}, made};
                            false -> {place_at(owner(Request), Request), over}

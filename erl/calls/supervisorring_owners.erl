@@ -1,7 +1,7 @@
 %% A copy of each supervisor's hash ring, on a node that does not run the supervisor.
 %%
 %% With it, a first request goes straight to the owner. The copy may be outdated, so a guess is only
-%% for requests that the wrong member refuses or passes on.
+%% for requests that the wrong member refuses or passes on, and that can be repeated.
 %% cnode/api/calls/owner_guesses.h is the same in C++.
 -module(supervisorring_owners).
 

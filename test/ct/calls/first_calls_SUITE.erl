@@ -17,7 +17,8 @@ all() -> [{group, languages}, {group, three_members}].
 groups() ->
     [{languages, [a_first_call_looks_nothing_up, first_calls_share_a_start]},
      {three_members, [the_copy_names_the_owners, a_child_is_found_where_no_guess_leads,
-                      an_idle_client_outlives_a_failover]}].
+                      an_idle_client_outlives_a_failover,
+                      no_cast_goes_to_a_member_that_has_left]}].
 
 init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
@@ -122,5 +123,32 @@ an_idle_client_outlives_a_failover(Config) ->
     %% The member has got the first attempt, and must not count it when it returns.
     server_kit:await_owners(First, servers, ?NAMES),
     ?assertEqual(1, in(client(Config), fun() -> run(Called, []) end)).
+
+%% A client's cast went to the owner in its copy, and was lost if that member halted just then. The
+%% suspended gate stands for that moment.
+no_cast_goes_to_a_member_that_has_left(Config) ->
+    [First, Leaver, _] = proplists:get_value(members, Config),
+    server_kit:await_owners(First, children, ?NAMES),
+    Id = in(client(Config), fun() ->
+        true = net_kernel:connect_node(node_name("c")),
+        [Own | _] = [N || N <- lists:seq(101, 300),
+                          supervisorring:find(children, N) =:= node_name("c")],
+        eventually(fun() -> supervisorring_owners:find(children, Own, 5000) end, node_name("c")),
+        %% The copy stays fresh, however long the rest takes.
+        true = ets:insert(supervisorring_owners, {children, erlang:monotonic_time(millisecond) +
+                                                                timer:hours(1)}),
+        Own
+    end),
+    {ok, _} = in(First, fun() -> supervisorring:start_child(children, saving_child:spec(Id)) end),
+
+    ok = in(Leaver, fun() -> ok = supervisorring:leave(), sys:suspend(supervisorring_gate) end),
+    Pid = in(First, fun() -> supervisorring:whereis(children, Id) end),
+    in(client(Config), fun() ->
+        ok = sys:suspend(Pid),
+        ok = supervisorring:cast(children, Id, hello),
+        ?assertEqual({messages, [{'$gen_cast', hello}]},
+                     erpc:call(node(Pid), erlang, process_info, [Pid, messages])),
+        ok = sys:resume(Pid)
+    end).
 
 client(Config) -> proplists:get_value(client, Config).

@@ -164,7 +164,7 @@ increment(Sup, Id, {pid, Node}) ->
 client(Members) ->
     ring_cluster:start_client("moves_client", [Node || #{node := Node} <- Members]).
 
-%% A third member comes and goes; how many children moved.
+%% A third member comes and goes; how many children moved. It halts as soon as it has left.
 join_and_leave([#{node := First} | _] = Members, Until, Moved) ->
     case erlang:monotonic_time(second) >= Until andalso Moved > 0 of
         true ->
@@ -178,8 +178,8 @@ join_and_leave([#{node := First} | _] = Members, Until, Moved) ->
             await_each_once([Third | Members]),
             Here = in(Third, fun() -> length(ring_view:running(?SUP, [node()])) end),
             ok = in(Third, fun() -> supervisorring:leave() end),
-            await_each_once(Members),
             ring_cluster:stop_beam(Third),
+            await_each_once(Members),
             join_and_leave(Members, Until, Moved + 2 * Here)
     end.
 

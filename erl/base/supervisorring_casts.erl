@@ -1,9 +1,14 @@
-%% Counts the casts that a stop drops, since their senders never hear of that.
+%% Counts and logs the casts that are dropped, since their senders never hear of that.
 -module(supervisorring_casts).
 
 -include("../supervisorring.hrl").
 
--export([dropped/2, flush/0, kill/1]).
+-export([undelivered/2, dropped/2, flush/0, kill/1]).
+
+-spec undelivered(supervisorring:child_name(), Reason :: term()) -> ok.
+undelivered({Sup, Id}, Reason) ->
+    logger:warning("supervisorring: a cast to ~tP of ~tp is dropped: ~tP",
+                   [Id, 10, Sup, Reason, 20]).
 
 -spec dropped(supervisorring:child_name(), Count :: non_neg_integer()) -> ok.
 dropped(_Child, 0) ->

@@ -198,8 +198,7 @@ deliver_cast(#request{sup = Sup, id = Id} = Cast) ->
         exit:{noproc, {supervisorring, _, _}} ->
             ok;
         exit:{{not_started, Reason}, _} ->
-            logger:warning("supervisorring: a cast to ~tP of ~tp is dropped: ~tP",
-                           [Id, 10, Sup, Reason, 20])
+            supervisorring_casts:undelivered({Sup, Id}, Reason)
     end.
 
 %% The gate beside a cached instance says so if the child is elsewhere by now.

@@ -98,8 +98,7 @@ carry(Table, Key, Deliver) ->
 
 carry(Table, {_Caller, Name} = Key, Deliver, Request) ->
     _ = try send_directly(Name, Request) orelse Deliver(Request)
-        catch _:Reason ->
-            logger:warning("supervisorring: a cast to ~tP is dropped: ~tP", [Name, 10, Reason, 20])
+        catch _:Reason -> supervisorring_casts:undelivered(Name, Reason)
         end,
 
     try ets:update_counter(Table, Key, {#queue.count, -1}) of

@@ -197,9 +197,8 @@ needs_instance(_Waiter) -> false.
 
 fail(_Name, {{activate, _}, From}, Reason) ->
     gen_server:reply(From, {error, Reason});
-fail({Sup, Id}, {{cast, _, _}, none}, Reason) ->
-    logger:warning("supervisorring: a cast to ~tP of ~tp is dropped: ~tP",
-                   [Id, 10, Sup, Reason, 20]).
+fail(Name, {{cast, _, _}, none}, Reason) ->
+    supervisorring_casts:undelivered(Name, Reason).
 
 erase_record(Name, #sandbox{tables = Tables}) ->
     case Tables of

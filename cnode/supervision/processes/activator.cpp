@@ -87,8 +87,8 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
   const auto view = sup_.local->find(id);
   if (view && view->state == Supervisor::ChildState::running)
     return context.reply(from, ok_answer(view->pid));
-  if (const auto cause = larger_than(kMaxIdMiB, measure(id));
-      cause && !parts_.settings.has_database)
+  if (const auto cause =
+          parts_.settings.has_database ? std::nullopt : larger_than(kMaxIdMiB, measure(id)))
     return context.reply(
         from, tuple(atom("failed"), unsupported_term("the id is refused, since " + *cause)));
   if (const auto failing = sup_.local->failing(id))

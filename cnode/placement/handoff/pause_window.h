@@ -31,6 +31,7 @@ class PauseWindow {
   void set_base(std::size_t base) { base_ = base; }
   void begin_leave(Instant now) { leave_ = leave_.value_or(Leave{now}); }
   void end_leave() { leave_.reset(); }
+  bool is_leaving() const { return leave_.has_value(); }
 
   void succeeded(const Pause&, Instant now);
   void failed(Instant now) { is_doubled_until_ = now; }

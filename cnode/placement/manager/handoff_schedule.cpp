@@ -28,13 +28,20 @@ std::size_t HandoffSchedule::room_for_moves(Instant now) const {
   return is_wave_under_way ? 0 : most - source_.under_way();
 }
 
+// A leaver's whole first wave are trials. Otherwise it would try its successors one after another,
+// and only then find out how many servers it can pause at once.
+bool HandoffSchedule::awaits_trial(const Move& move, Instant now) const {
+  if (source_.window().is_leaving() && source_.size() < kMaxMovesInFlight) return false;
+  return move.trial && trials_.is_awaited(*move.trial, now);
+}
+
 void HandoffSchedule::begin_moves(Instant now, const Check& check,
                                   const std::function<void(const Move&)>& begin) {
   if (awaits_ring_ || to_move_.empty()) return;
   const std::size_t limit = source_.size() + room_for_moves(now);
   while (!to_move_.empty() && source_.size() < limit) {
     const std::optional<Move> move = check(to_move_.begin()->first);
-    if (move && move->trial && trials_.is_awaited(*move->trial, now)) return;
+    if (move && awaits_trial(*move, now)) return;
     // The rate is asked last, because asking uses it up.
     if (move && rate_ != nullptr && !rate_->take(now)) return;
     to_move_.erase(to_move_.begin());

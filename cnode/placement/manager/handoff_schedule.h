@@ -65,6 +65,7 @@ class HandoffSchedule {
 
   std::size_t most_handoffs() const;
   std::size_t room_for_moves(Instant now) const;
+  bool awaits_trial(const Move&, Instant now) const;
 
   const MembersView& members_;
   const handoff::Source& source_;

@@ -70,6 +70,16 @@ TEST_F(ScheduledHandoffs, ServersWaitForTheFirstTrialButNotForEver) {
   EXPECT_EQ(begin_moves(), kMaxMovesInFlight);
 }
 
+TEST_F(ScheduledHandoffs, ALeaverBeginsWithAWaveOfTrials) {
+  trial = {atom("b"), true};
+  set_owners({atom("b")});
+  source.window().begin_leave(now);
+  EXPECT_EQ(begin_moves(), kMaxMovesInFlight);
+
+  now += kTrialPatience;
+  EXPECT_EQ(begin_moves(), max_starts);
+}
+
 TEST_F(ScheduledHandoffs, APostponedReviewComesWhenItsConditionIsMet) {
   begin_moves();
   schedule.review_when_there_is_room(atom("room"));

@@ -107,4 +107,15 @@ void RemoteSupervisors::learn_place(const Term& child, Place place) {
   places_.insert_or_assign(child, std::move(place));
 }
 
+// A request is sent as soon as its place has been read, so this answer follows the last one.
+void define_last_calls(Node& node, RemoteSupervisors& remote) {
+  const auto await = [&remote](ProcessContext&, const std::vector<Term>& arguments,
+                               const RpcDone& done) {
+    const Term& leaver = arguments[0];
+    remote.drop_places_on(leaver);
+    done(atom("ok"));
+  };
+  node.define_function("supervisorring_last_calls", "await", 2, await);
+}
+
 }  // namespace supervisorring

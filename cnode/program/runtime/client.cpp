@@ -109,6 +109,7 @@ ClientNode::ClientNode(const ClientOptions& options)
   if (!options.tls.empty())
     driver_.speak_tls(valid_option("tls", Tls::open(options.tls, [](const std::string&) {})));
   read_members(typed_list(options.members));
+  define_last_calls(node_, remote_);
   thread_ = std::thread([this] { driver_.run(node_, nullptr); });
 }
 

@@ -112,6 +112,20 @@ TEST_F(RoundTripsOfAClient, AreThoseOfAMember) {
   EXPECT_EQ(request(make_remote_cast, id, "increment"), 1);
 }
 
+// A cast went to its cached place on a member that had left, and failed if that halted just then.
+TEST_F(RoundTripsOfAClient, ACastLooksUpItsServerAgainWhenItsMemberLeaves) {
+  define_last_calls(cluster.network().node(kCaller), remote);
+  request(make_remote_call, id, save);
+  cluster.network().run(kOwner, [](ProcessContext& context) {
+    context.erpc(atom(kCaller), atom("supervisorring_last_calls"), atom("await"),
+                 {atom(kOwner), integer(500)}, seconds(1),
+                 [](ProcessContext&, const CallResult&) {});
+  });
+  cluster.advance(kRoundTrip);
+
+  EXPECT_EQ(request(make_remote_cast, id, "increment"), 2);
+}
+
 TEST_F(RoundTripsOfAClient, AnOutdatedRingLosesNoCall) {
   cluster.start("d@h4", kCaller);
   cluster.advance(seconds(15));

@@ -5,6 +5,7 @@
 
 #include <cstdio>
 #include <filesystem>
+#include <future>
 
 #include "otp/util/file_descriptor.h"
 #include "program/files/store_change.h"
@@ -181,11 +182,21 @@ Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps,
   if (!record) return Error{record.error()};
   kept.store_record = std::move(*record);
   if (maps == KeptMaps::none) return kept;
+
+  // Each database takes a sync to create, so a new member creates both at once.
+  if (maps == KeptMaps::both && !kept.ring) {
+    const auto creation = std::async(MapFile::create, directory.path());
+    if (const auto opened = open_states(directory, busy, kept); !opened)
+      return Error{opened.error()};
+  }
+
   auto children = read_map(directory, kept);
   if (!children) return Error{children.error()};
   kept.children = std::move(*children);
   if (maps == KeptMaps::children) return kept;
-  if (const auto opened = open_states(directory, busy, kept); !opened) return Error{opened.error()};
+  if (!kept.states)
+    if (const auto opened = open_states(directory, busy, kept); !opened)
+      return Error{opened.error()};
   kept.damaged_states = files_set_aside(directory, StateFile::kName);
   kept.damaged_children = files_set_aside(directory, MapFile::kName);
   return kept;

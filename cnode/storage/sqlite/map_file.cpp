@@ -29,11 +29,15 @@ constexpr const char* kTableOfVersion2 =
 
 // ---- opening ---------------------------------------------------------------------------------
 
+void MapFile::create(const std::string& directory) {
+  sqlite::create_if_missing(directory + "/" + kName,
+                            [](sqlite::Connection& file) { file.execute(kTableOfVersion2); });
+}
+
 MapFile::OrFailure<std::unique_ptr<MapFile>> MapFile::open(const std::string& directory) {
-  const std::string path = directory + "/" + kName;
-  sqlite::create_if_missing(path, [](sqlite::Connection& file) { file.execute(kTableOfVersion2); });
+  create(directory);
   try {
-    return std::unique_ptr<MapFile>(new MapFile(path));
+    return std::unique_ptr<MapFile>(new MapFile(directory + "/" + kName));
   } catch (const Failure& failure) { return failure; }
 }
 

@@ -33,7 +33,8 @@ class MapFile : public SharedMap::Disk {
   template <class T>
   using OrFailure = std::variant<T, Failure>;
 
-  // Creates the file where it is missing.
+  // Creates the file where it is missing. An error is left to open(), which tries again.
+  static void create(const std::string& directory);
   static OrFailure<std::unique_ptr<MapFile>> open(const std::string& directory);
   MapFile(const MapFile&) = delete;
   MapFile& operator=(const MapFile&) = delete;

@@ -42,7 +42,11 @@ if wanted distance; then
   "${CXX:-g++}" -std=c++20 -Wall -Wextra -fPIC -shared slow_sync.cpp -o "$dir/slow_sync.so"
 fi
 
-export BENCH_EBIN="$dir/ebin" BENCH_APPLICATION="$PWD/../../erl/supervisorring.app.src"
+# The application loads the modules of this list when it starts, as a built one does.
+modules=$(basename -a -s .erl ../../erl/*/*.erl | sed "s/.*/'&'/" | paste -s -d ,)
+sed "s/{modules, \[\]}/{modules, [$modules]}/" ../../erl/supervisorring.app.src >"$dir/ring.app"
+
+export BENCH_EBIN="$dir/ebin" BENCH_APPLICATION="$dir/ring.app"
 export BENCH_RINGNODE="$build/cnode/program/cli/ringnode" BENCH_SLOW_SYNC="$dir/slow_sync.so"
 export BENCH_WORKERS="$build/cnode/examples/libcounter.so"
 export BENCH_ACTORS="$build/test/bench/bench_actors"

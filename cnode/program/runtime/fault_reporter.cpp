@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "program/runtime/node_program.h"
+#include "worker/child/strand_reports.h"
 
 namespace supervisorring {
 namespace {
@@ -59,10 +60,10 @@ void FaultReporter::report(const StrandFault& fault) {
       child.supervisor.is_atom() && (server == nullptr || !server->blames_message());
   if (blames_child) keep_on_disk(record);
 
-  auto lines = fault.strand.unlogged_lines();
-  lines.emplace_back(
-      LogLevel::error,
-      fault.signal + " in " + fault.strand.describe(fault.callback) + ": the program ends");
+  auto lines = unlogged_lines(fault.strand);
+  lines.emplace_back(LogLevel::error, fault.signal + " in " +
+                                          describe_callback(fault.strand, fault.callback) +
+                                          ": the program ends");
   const auto progress = std::make_shared<ReportProgress>();
   std::future<bool> is_stored = progress->is_stored.get_future();
   const auto tell = [=, this](ProcessContext& context) {

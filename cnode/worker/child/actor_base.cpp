@@ -23,11 +23,12 @@ void ActorBase::after_checkpoint(Continuation then) {
 
 void ActorBase::reply_after_checkpoint(const std::optional<From>& from, Term value) {
   if (!from) return checkpoint();
-  ChildStrand::running().checkpoint(child_action::Reply{from->term, std::move(value)});
+  ChildStrand::running().runner().checkpoint(child_action::Reply{from->term, std::move(value)});
 }
 
 void ActorBase::note_handler(bool only_reads, bool is_coroutine) {
-  ServerRunner* const runner = ChildStrand::runs_any() ? ChildStrand::running().runner() : nullptr;
+  ServerRunner* const runner =
+      ChildStrand::runs_any() ? ChildStrand::running().server_runner() : nullptr;
   if (runner != nullptr) runner->note_handler(only_reads, is_coroutine);
 }
 

@@ -3,72 +3,36 @@
 // The node's thread calls begin(), then offer() for each message, and performs what the mailbox
 // gives it (native_child.h). The pool's threads call run_turn(). Urgent events (stop, freeze, ...)
 // are handled before the next message. While the child is held or frozen, messages wait. So they do
-// while a handler of an Actor is suspended (supervisorring/actor_base.h). A server on demand also
-// has a ServerRunner.
+// while a handler of an Actor is suspended (supervisorring/actor_base.h).
+//
+// The strand has the turns and the events. Its StrandStart has the start, Awaited what the object
+// waits for, and a ChildRunner the steps in which a server on demand differs from other children.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
-#include <mutex>
-#include <set>
+#include <span>
 #include <string>
 #include <typeinfo>
 #include <vector>
 
-#include "otp/dist/limits.h"
-#include "otp/term/durations.h"
 #include "supervisorring/gen_server.h"
 #include "supervisorring/worker.h"
+#include "worker/child/awaited.h"
 #include "worker/child/mailbox.h"
 #include "worker/child/native_process.h"
 #include "worker/child/open_stream.h"
+#include "worker/child/plain_runner.h"
+#include "worker/child/strand_home.h"
+#include "worker/child/strand_start.h"
 #include "worker/server/server_runner.h"
 #include "worker/threads/strand_pool.h"
 
 namespace supervisorring {
 
-// A handoff sends the state in one message, with less than 1 MiB around it.
-inline constexpr std::size_t kLargestState = kLeastMaxMessage - (1u << 20);
-
 class ActorBase;
-class ChildStrand;
-
-// A fatal signal in a callback. The thread that runs the strand stands still.
-struct StrandFault {
-  const ChildStrand& strand;
-  std::string signal;  // as SIGSEGV
-  const char* callback;
-};
-
-// What all strands of a node share. Threads that are left behind may still use it.
-struct StrandHome {
-  // What a thread of its own has done for a child.
-  struct Done {
-    std::weak_ptr<ChildStrand> child;
-    RequestId request;
-    Term value;
-  };
-  void add_done(Done);  // any thread
-  void hand_on_done();  // the node's thread: to the children
-  Instant now() const { return clock ? clock().now : std::chrono::steady_clock::now(); }
-
-  StrandPool& pool;
-  Term node = {};     // its name. This and the next are set before the first strand begins
-  Term janitor = {};  // the process that is made ready for what is in the lists below
-  std::function<void(const StrandFault&)> on_fault = {};  // the same
-  std::mutex mutex = {};                                  // guards the next block
-  std::vector<Term> released = {};  // pids of killed children whose code has returned
-  std::vector<Done> done = {};
-  bool over = false;  // the pool may be gone
-  SharedDurations calls = {};
-  std::function<Time()> clock = {};                // see NativeRuntime::set_clock()
-  std::shared_ptr<const RingTime> ring_time = {};  // It is set like `node`, except in a TestWorker.
-  // A TestWorker takes the operations of supervisorring/durable.h here.
-  std::function<void(const Term& operation)> on_post = {};
-};
 
 class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStrand> {
  public:
@@ -113,11 +77,6 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   const SupervisedChild& child() const { return identity_.child; }
   bool is_server() const { return identity_.is_server; }
   bool is_first_start() const { return identity_.is_first; }
-  // Names the module, the class, the callback, the id and the supervisor.
-  std::string describe(const char* callback) const;
-  std::string log_prefix() const;
-  // Returns what the child has logged in this turn. REQUIRES: its thread stands still.
-  std::vector<std::pair<LogLevel, std::string>> unlogged_lines() const;
 
   // ---- the strand ---------------------------------------------------------------------------
   Next run_turn() override;
@@ -128,9 +87,6 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   const Term& node() const { return home_->node; }
   Term make_ref();
   void act(ChildAction&&);
-  void reply(const Term& from, Term value);
-  // At the end of this turn the state is saved, once for all that want it.
-  void checkpoint(std::optional<child_action::Reply>);
   void checkpoint_now(GenServer::Continuation then);
   // Earlier replies may wait for a checkpoint, which must not show half of the next handler.
   void before_coroutine();
@@ -144,21 +100,30 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   // The child whose code the calling thread runs. Throws std::logic_error if there is none.
   static ChildStrand& running();
   static bool runs_any() { return running_ != nullptr; }
-  ActorBase* actor() const;                               // null for other workers
-  ServerRunner* runner() const { return runner_.get(); }  // null for other children
-  ServerLayer* server() const { return runner_ ? runner_->layer() : nullptr; }
+  ActorBase* actor() const;  // null for other workers
+  ChildRunner& runner() const {
+    if (server_runner_) return *server_runner_;
+    return PlainRunner::shared();
+  }
+  ServerRunner* server_runner() const { return server_runner_.get(); }  // null for other children
+  ServerLayer* server() const { return server_runner_ ? server_runner_->layer() : nullptr; }
   bool is_suspended() const;
   // The calling thread runs this child's code.
   bool runs_here() const { return running_ == this; }
-  GenServer::Timer start_timer(Duration delay, std::optional<Term> to, Term message);
-  bool cancel_timer(GenServer::Timer timer);
-  Term monitor(const Term& target);
-  void demonitor(const Term& reference);
+  Awaited& awaited() { return work().awaited; }
+  RequestId new_request() { return RequestId{next_number_++}; }
   void trap_exit(bool trap);
   bool is_handed_off() const { return handed_off_; }
   void note_no_conflict() { merged_ = false; }
 
-  // The ServerRunner replaces the object with these.
+  // For the runners. That of a server also replaces the object.
+  enum class CallTerminate : bool { no, yes };
+  void end(Term reason, CallTerminate,
+           std::optional<child_action::Reply> last_reply = std::nullopt);
+  // Another thread may call it while this one stands still.
+  std::span<const ChildAction> turn_actions() const;
+  // It has a value if a checkpoint has been asked for in this turn: the replies that wait for it.
+  std::optional<std::vector<child_action::Reply>>& wanted_checkpoint() { return work().checkpoint; }
   GenServer* object() const { return object_.get(); }
   GenServer::InitResult make_object();
   // Returns the reason if terminate() throws.
@@ -168,45 +133,27 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   // Drops the object's timers and monitors, and no longer traps exits.
   void reset_process();
   RequestId next_request() const { return RequestId{next_number_}; }
-  std::size_t open_requests() const { return work_ ? work_->continuations.size() : 0; }
-  void forget_requests(RequestId first = RequestId::none);
+  std::size_t open_requests() const { return work_ ? work_->awaited.open_requests() : 0; }
   // The child has a timer, a monitor or a request, or may have subscribed to something.
   bool expects_messages() const;
 
  private:
+  friend class StrandStart;
   static thread_local ChildStrand* running_;
 
   enum class State : std::uint8_t { fresh, held, running, frozen, ended };
-  // The answer that waits for a suspended setup(). Meanwhile the child is `running`, so that it
-  // gets its own answers, but any end of it is a failed start.
-  enum class Unanswered : std::uint8_t { nothing, init, release };
-  struct PendingTimer {
-    std::optional<Term> to;
-    Term message;
-  };
-  // The setup or activate() of a candidate has seen a state that its commit may replace.
-  struct EarlyStart {
-    std::vector<Term> states;  // They are different forms of that one state.
-    bool is_preview = false;
-    std::optional<RequestId> checkpoint = {};  // The setup's checkpoint waits for the commit.
-  };
   // What a child needs only while it has something to do.
   struct Work {
     Mailbox::Batch batch;
-    unsigned calls = 0;                // in this turn
     std::vector<ChildAction> actions;  // of this turn
-    std::map<RequestId, PendingTimer> timers;
-    std::map<RequestId, GenServer::Continuation> continuations;
-    std::set<std::vector<std::uint32_t>> monitors;  // words of the references of live monitors
-    std::optional<PauseStep> freeze;                // It waits for a suspended handler.
-    // A checkpoint has been asked for in this turn, and these wait for it.
+    Awaited awaited;
+    std::optional<PauseStep> freeze;  // It waits for a suspended handler.
     std::optional<std::vector<child_action::Reply>> checkpoint;
-    std::unique_ptr<EarlyStart> early;
-    Instant setup_resumed;  // It got its state then, or was suspended without awaiting one.
+    [[no_unique_address]] StrandStart start;  // `calls` fits into its padding.
+    unsigned calls = 0;                       // in this turn
 
     bool idle() const {
-      return !batch.has_next() && batch.postponed.empty() && timers.empty() &&
-             continuations.empty() && monitors.empty() && !early;
+      return !batch.has_next() && batch.postponed.empty() && awaited.empty() && start.is_over();
     }
   };
   Work& work() {
@@ -219,7 +166,6 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   int handle_mailbox();
   std::optional<Mailbox::Queued> next_event();
   Mailbox::Wants wanted_events() const;
-  bool is_answer(const ChildEvent&) const;
   bool holds_messages() const;  // all but answers
   void handle_urgent();
   Next finish_turn(int handled);
@@ -228,26 +174,15 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   // Events
   void dispatch(const ChildEvent&);
   void handle_init();
-  void activate_in_test();
-  void answer_start();
-  void continue_start();
   void handle_stop(const child_event::Stop&);
   void handle_flush(PauseStep);
   void handle_freeze(const child_event::Freeze&);
   void handle_unfreeze();
   void handle_release(const child_event::Release&);
-  void load(const child_event::Release&);
-  bool has_started_with(const EarlyStart&, const Term& state) const;
-  void start_again();
-  bool is_previewing() const { return work_ && work_->early && work_->early->is_preview; }
-  void note_setup_time(Instant began);
-  void show_preview(const Term& from);
   void handle_conflict(const Term& state);
   void handle_message(const Term& message, WallMs deadline);
   void handle_call(const Term& message, WallMs deadline);
-  void show_state(const Term& from, const Term& request);
   void handle_suspend(const Term& from);
-  void note_deferred(const Term& from, std::size_t first_action);
   void handle_timer(RequestId);
   void handle_answer(RequestId, const Answer&);
 
@@ -259,9 +194,6 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   bool wants_checkpoint() const { return work_ && work_->checkpoint; }
   void take_checkpoint(RequestId = RequestId::none);  // It calls save_state().
   void save_checkpoint();
-  enum class CallTerminate : bool { no, yes };
-  void end(Term reason, CallTerminate,
-           std::optional<child_action::Reply> last_reply = std::nullopt);
 
   std::atomic<bool> released_{false};  // set by the strand
   bool trapping_ = false;              // the strand only
@@ -269,8 +201,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   bool handed_off_ : 1 = false;        // the strand only
   bool merged_ : 1 = false;            // the strand only
   bool has_contacts_ : 1 = false;      // the strand only. It may have subscribed to something
-  Unanswered unanswered_ : 2 = Unanswered::nothing;  // the strand only
-  State state_ = State::fresh;                       // the strand only
+  State state_ = State::fresh;         // the strand only
   Mailbox mailbox_;
   OpenStreams streams_;
 
@@ -280,7 +211,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
 
   // The strand only.
   std::unique_ptr<GenServer> object_;
-  std::unique_ptr<ServerRunner> runner_;               // of a child on demand
+  std::unique_ptr<ServerRunner> server_runner_;        // of a child on demand
   std::atomic<const std::type_info*> class_{nullptr};  // of the object; any thread reads it
   std::unique_ptr<Work> work_;
   std::uint64_t next_number_ = 1;

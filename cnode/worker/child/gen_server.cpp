@@ -17,6 +17,14 @@ namespace action = child_action;
 // For a change the owner may have to take the child first
 constexpr Duration kAskTimeout = std::chrono::seconds(30);
 
+GenServer::Timer start_own_timer(ChildStrand& strand, detail::AnyDuration delay,
+                                 Awaited::Timer timer) {
+  const RequestId id = strand.new_request();
+  strand.awaited().add_timer(id, std::move(timer));
+  strand.act(action::StartTimer{id, detail::saturated(delay)});
+  return {static_cast<std::uint64_t>(id)};
+}
+
 }  // namespace
 
 void detail::fail_if_durable(std::string_view why) {
@@ -50,10 +58,10 @@ GenServer::Reaction GenServer::handle_info(const Term& message) {
 }
 
 void GenServer::reply(const From& from, Term value) {
-  process().strand_.reply(from.term, std::move(value));
+  process().strand_.runner().reply(from.term, std::move(value));
 }
 
-void GenServer::checkpoint() { process().strand_.checkpoint(std::nullopt); }
+void GenServer::checkpoint() { process().strand_.runner().checkpoint(std::nullopt); }
 
 void GenServer::conflict(const Term&) {
   if (strand_) strand_->note_no_conflict();
@@ -142,16 +150,27 @@ void GenServer::Process::ask(std::string_view function, const Term& supervisor, 
 }
 
 GenServer::Timer GenServer::Process::send_after(detail::AnyDuration delay, Term message) {
-  return strand_.start_timer(detail::saturated(delay), std::nullopt, std::move(message));
+  return start_own_timer(strand_, delay, {std::nullopt, std::move(message)});
 }
 GenServer::Timer GenServer::Process::send_after(detail::AnyDuration delay, const Term& to,
                                                 Term message) {
-  return strand_.start_timer(detail::saturated(delay), to, std::move(message));
+  return start_own_timer(strand_, delay, {to, std::move(message)});
 }
-bool GenServer::Process::cancel_timer(Timer timer) { return strand_.cancel_timer(timer); }
+bool GenServer::Process::cancel_timer(Timer timer) {
+  if (!strand_.awaited().take_timer(RequestId{timer.id})) return false;
+  strand_.act(action::CancelTimer{RequestId{timer.id}});
+  return true;
+}
 
-Term GenServer::Process::monitor(const Term& target) { return strand_.monitor(target); }
-void GenServer::Process::demonitor(const Term& reference) { strand_.demonitor(reference); }
+Term GenServer::Process::monitor(const Term& target) {
+  Term reference = make_ref();
+  strand_.awaited().add_monitor(reference);
+  strand_.act(action::Monitor{target, reference});
+  return reference;
+}
+void GenServer::Process::demonitor(const Term& reference) {
+  if (strand_.awaited().remove_monitor(reference)) strand_.act(action::Demonitor{reference});
+}
 void GenServer::Process::link(const Term& pid) { strand_.act(action::Link{pid}); }
 void GenServer::Process::unlink(const Term& pid) { strand_.act(action::Unlink{pid}); }
 void GenServer::Process::trap_exit(bool trap) { strand_.trap_exit(trap); }

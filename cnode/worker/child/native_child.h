@@ -16,6 +16,7 @@
 #include "worker/child/child_strand.h"
 #include "worker/child/memberships.h"
 #include "worker/child/native_process.h"
+#include "worker/child/strand_reports.h"
 #include "worker/child/stuck_callbacks.h"
 #include "worker/server/server_front.h"
 
@@ -150,7 +151,7 @@ class NativeChild : public MailboxProcess {
   PauseStep next_step();
   void answer_start(ProcessContext&, NativeStartResult result);
   void finish_end(ProcessContext&);
-  std::string describe() const { return strand_->log_prefix(); }
+  std::string describe() const { return log_prefix(*strand_); }
 
   // Until the start has been answered.
   struct Starting {

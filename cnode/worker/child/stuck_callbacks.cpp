@@ -1,6 +1,7 @@
 #include "worker/child/stuck_callbacks.h"
 
 #include "worker/child/child_strand.h"
+#include "worker/child/strand_reports.h"
 #include "worker/threads/running_child.h"
 
 namespace supervisorring {
@@ -19,8 +20,8 @@ void StuckCallbacks::look(ProcessContext& context, const StrandHome& home) {
     const StuckChild child{
         strand.pid(), strand.worker().name,      strand.worker().module, atom("running"),
         now,          strand.child().supervisor, strand.child().id,      callback};
-    seen_.emplace(strand.pid(), Seen{&running, running.count(), child, strand.describe(callback),
-                                     strand.is_server()});
+    seen_.emplace(strand.pid(), Seen{&running, running.count(), child,
+                                     describe_callback(strand, callback), strand.is_server()});
   });
   for (const auto& [pid, seen] : seen_)
     if (seen.is_server && seen.child.since != now)

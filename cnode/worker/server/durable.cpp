@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t kMaxTimerNameBytes = 1024;
 
 ServerRunner& posting_server(const char* refusal) {
-  ServerRunner* const runner = ChildStrand::running().runner();
+  ServerRunner* const runner = ChildStrand::running().server_runner();
   if (runner == nullptr || !runner->may_post()) throw std::logic_error(refusal);
   return *runner;
 }

@@ -13,8 +13,13 @@ std::string server_name(const SupervisedChild& child) {
 
 // ---- activation ------------------------------------------------------------------------------
 
+void ServerRunner::before_init() {
+  if (layer_) layer_->open_posts();
+}
+
 void ServerRunner::first_init_done() {
-  layer_.emplace(strand_, std::move(first_posts_), std::move(first_effects_));
+  layer_.emplace(strand_, std::move(first_init_->posts), std::move(first_init_->effects));
+  first_init_.reset();
 }
 
 void ServerRunner::activate(const std::optional<Term>& record) {
@@ -27,10 +32,21 @@ void ServerRunner::finish_setup() {
   report();
 }
 
-server_report::Contents ServerRunner::prepare_handoff() {
+bool ServerRunner::confirm_start(const Term& record) {
+  // Its steps have built on the side rows of the earlier record too.
+  if (layer_->has_stepped()) return false;
+  layer_->take_rows(record);
+  return true;
+}
+
+ChildAction ServerRunner::freeze(PauseStep step) {
   layer_->prepare_handoff();
   report();
-  return layer_->last_good();
+
+  server_report::Contents contents = layer_->last_good();
+  const Term sent = tuple(contents.version, contents.state, contents.message_rows);
+  if (auto refusal = check_state_size(step, sent)) return *std::move(refusal);
+  return child_action::ServerFrozen{step, std::move(contents)};
 }
 
 // ---- one message -----------------------------------------------------------------------------
@@ -71,7 +87,28 @@ bool ServerRunner::begin_message(const Term& message) {
   return true;
 }
 
+void ServerRunner::begin_continuation() {
+  if (!strand_.is_suspended()) layer_->may_change();
+}
+
+void ServerRunner::merge(const Term& record) {
+  layer_->may_change();
+  strand_.object()->conflict(ServerLayer::state_in(record));
+}
+
+void ServerRunner::reply(const Term& from, Term value) {
+  if (!layer_) return PlainRunner::shared().reply(from, std::move(value));
+  layer_->reply(from, std::move(value));
+}
+
+void ServerRunner::checkpoint(std::optional<child_action::Reply> reply) {
+  if (!layer_) return PlainRunner::shared().checkpoint(std::move(reply));
+  if (reply) layer_->reply(reply->from, reply->value);
+  layer_->force_save();
+}
+
 void ServerRunner::save_now(RequestId request) {
+  if (!layer_) return PlainRunner::shared().save_now(request);
   layer_->force_save();
   layer_->step(*strand_.object());
   strand_.act(child_action::ServerReport{.events = layer_->take_report(), .request = request});
@@ -113,13 +150,13 @@ void ServerRunner::note_handler(bool only_reads, bool is_coroutine) {
 
 bool ServerRunner::post(const Term& operation) {
   if (layer_) return layer_->post(operation);
-  first_posts_.push_back(operation);
+  first_init_->posts.push_back(operation);
   return true;
 }
 
 void ServerRunner::after_save(std::function<void()> effect) {
   if (layer_) layer_->after_save(std::move(effect));
-  else first_effects_.push_back({{}, std::move(effect)});
+  else first_init_->effects.push_back({{}, std::move(effect)});
 }
 
 // The step of an effect is saved, so its failure undoes nothing and spares the others.
@@ -131,12 +168,18 @@ void ServerRunner::run_effects(std::uint64_t count) {
       layer_->count_crash(*failure);
     }
     // Their continuations would refer to an object that is destroyed with this effect.
-    if (effect.replaced) strand_.forget_requests(first_request);
+    if (effect.replaced) strand_.awaited().forget_requests(first_request);
   });
   report();
 }
 
 // ---- crashes ---------------------------------------------------------------------------------
+
+bool ServerRunner::survive(const Term& reason) {
+  if (layer_->is_stopping()) return false;
+  recover(reason);
+  return true;
+}
 
 void ServerRunner::recover(const Term& reason) {
   log_crash(reason, layer_->message());
@@ -155,7 +198,7 @@ void ServerRunner::discard_object(const Term& reason) {
   layer_->close_posts();
   strand_.streams().cancel(reason);
   if (const auto failure = strand_.terminate_object(reason)) log_crash(*failure, atom("terminate"));
-  strand_.forget_requests();
+  strand_.awaited().forget_requests();
   if (layer_->has_effects()) layer_->keep_for_effects(strand_.take_object());
   strand_.destroy_object();
   strand_.reset_process();
@@ -173,13 +216,13 @@ void ServerRunner::replace_object(const Term& reason) {
   if (!failure) return;
   log_crash(*failure, atom("activation"));
   layer_->count_crash(*failure);
-  strand_.forget_requests();
+  strand_.awaited().forget_requests();
   strand_.destroy_object();
   layer_->give_up(*failure);
 }
 
 void ServerRunner::close() {
-  has_ended_ = true;
+  first_init_.reset();
   if (layer_) layer_->close_posts();
 }
 

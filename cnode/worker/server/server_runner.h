@@ -6,11 +6,12 @@
 
 #include <functional>
 #include <list>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "worker/child/child_events.h"
+#include "worker/child/child_runner.h"
 #include "worker/child/native_process.h"
 #include "worker/server/server_layer.h"
 
@@ -19,44 +20,59 @@ namespace supervisorring {
 // Names the server in the log.
 std::string server_name(const SupervisedChild&);
 
-class ServerRunner {
+class ServerRunner final : public ChildRunner {
  public:
   explicit ServerRunner(ChildStrand& strand) : strand_(strand) {}
 
   // It is null until the first init() has returned.
   ServerLayer* layer() { return layer_ ? &*layer_ : nullptr; }
-  void first_init_done();
 
-  // ---- These call the object, and throw what it throws. REQUIRES: layer() ----
-  void activate(const std::optional<Term>& record);
-  void finish_setup();
-  void serve(const GenServer::From&, const Term& request, WallMs deadline);
-  void save_now(RequestId);
+  // ---- ChildRunner ----
+  void before_init() override;
+  void first_init_done() override;
+  void activate(const std::optional<Term>& record) override;
+  void finish_setup() override;
+  Term comparable(const Term& record) const override { return ServerLayer::comparable(record); }
+  bool confirm_start(const Term& record) override;
+  void discard_object(const Term& reason) override;
+  void serve(const GenServer::From&, const Term& request, WallMs deadline) override;
+  bool begin_message(const Term& message) override;
+  void begin_timer(const Term& message) override { layer_->set_message(message); }
+  void begin_continuation() override;
+  void merge(const Term& record) override;
+  void handler_stops(Term reason) override { layer_->handler_stops(std::move(reason)); }
+  void finish_job() override;
+  bool survive(const Term& reason) override;
+  // In the first init(), these three do what they do for a plain child.
+  void reply(const Term& from, Term value) override;
+  void checkpoint(std::optional<child_action::Reply>) override;
+  void save_now(RequestId) override;
+  bool is_idle() const override;
+  bool is_stopping() const override { return layer_ && layer_->is_stopping(); }
+  ChildAction freeze(PauseStep) override;
+  ChildEvent stop_event(const Term& reason) const override {
+    return child_event::StopWhenSaved{reason};
+  }
+  void close() override;
+  void log_end(const Term& reason, bool is_starting) override;
 
-  // ---- REQUIRES: layer() ----
-  // Takes any message but a call. Returns false if it is not for the object.
-  bool begin_message(const Term& message);
-  // Call it after each event, while the child runs.
-  void finish_job();
-  void recover(const Term& reason);
-  void discard_object(const Term& reason);
-  void run_effects(std::uint64_t count);
-  server_report::Contents prepare_handoff();
-  // A passivation would end nothing that the object has begun.
-  bool is_idle() const;
+  void run_effects(std::uint64_t count);  // REQUIRES: layer()
 
   // ---- for the object's code ----
   void note_handler(bool only_reads, bool is_coroutine);
-  bool may_post() const { return layer_ ? layer_->may_post() : !has_ended_; }
+  bool may_post() const { return layer_ ? layer_->may_post() : first_init_ != nullptr; }
   // Returns false if the backlog is full. REQUIRES of both: may_post()
   bool post(const Term& operation);
   void after_save(std::function<void()> effect);
 
-  // ---- the end of the child, before and after terminate() ----
-  void close();
-  void log_end(const Term& reason, bool is_starting);
-
  private:
+  // The first init() leaves these for the layer.
+  struct FirstInit {
+    std::vector<Term> posts;
+    std::list<AfterSave> effects;
+  };
+
+  void recover(const Term& reason);
   void replace_object(const Term& reason);
   void report();
   void report_suspension();
@@ -65,10 +81,7 @@ class ServerRunner {
 
   ChildStrand& strand_;
   std::optional<ServerLayer> layer_;
-  // The first init() has left these for the layer.
-  std::vector<Term> first_posts_;
-  std::list<AfterSave> first_effects_;
-  bool has_ended_ = false;
+  std::unique_ptr<FirstInit> first_init_ = std::make_unique<FirstInit>();  // until it has ended
 };
 
 }  // namespace supervisorring

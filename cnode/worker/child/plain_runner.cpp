@@ -1,0 +1,111 @@
+#include "worker/child/plain_runner.h"
+
+#include <algorithm>
+#include <stdexcept>
+#include <utility>
+#include <vector>
+
+#include "otp/term/extent.h"
+#include "supervisorring/stored_form.h"
+#include "worker/child/child_strand.h"
+
+namespace supervisorring {
+namespace {
+
+namespace action = child_action;
+
+// A From is usually passed on near the top of a tuple, and a search of all messages would be slow.
+constexpr int kMentionDepth = 3;
+bool mentions(const Term& term, const Term& part, int depth) {
+  return term == part || (depth > 0 && term.is_tuple() &&
+                          std::ranges::any_of(term.elements(), [&](const Term& element) {
+                            return mentions(element, part, depth - 1);
+                          }));
+}
+
+// A call that the callback has passed on is answered by somebody else, unseen from here.
+void note_deferred(ChildStrand& strand, const Term& from, std::size_t first_action) {
+  const auto actions = strand.turn_actions().subspan(first_action);
+  const auto answers = [&](const ChildAction& any) {
+    const auto* const reply = std::get_if<action::Reply>(&any);
+    return reply != nullptr && reply->from == from;
+  };
+  const auto carries_from = [&](const auto* sent) {
+    return sent != nullptr && sent->to != strand.pid() &&
+           mentions(sent->message, from, kMentionDepth);
+  };
+  const auto passes_on = [&](const ChildAction& any) {
+    return carries_from(std::get_if<action::Send>(&any)) ||
+           carries_from(std::get_if<action::Cast>(&any));
+  };
+
+  if (std::ranges::any_of(actions, answers)) return;
+  strand.act(action::Defer{from, std::ranges::any_of(actions, passes_on)});
+}
+
+}  // namespace
+
+PlainRunner& PlainRunner::shared() {
+  // It is never destroyed, since threads may be left behind when the program ends.
+  static auto* const runner = new PlainRunner;
+  return *runner;
+}
+
+void PlainRunner::activate(const std::optional<Term>& state) {
+  if (state) ChildStrand::running().object()->load_state(*state);
+}
+
+void PlainRunner::serve(const GenServer::From& from, const Term& request, WallMs /*deadline*/) {
+  ChildStrand& strand = ChildStrand::running();
+  const std::size_t first_action = strand.turn_actions().size();
+  GenServer::CallReaction reaction = strand.object()->handle_call(request, from);
+
+  if (auto* const reply = std::get_if<GenServer::Reply>(&reaction)) {
+    action::Reply answer{from.term, std::move(reply->value)};
+    if (reply->waits) checkpoint(std::move(answer));
+    else strand.act(std::move(answer));
+  } else if (auto* const stop = std::get_if<GenServer::Stop>(&reaction)) {
+    std::optional<action::Reply> last_reply;
+    if (stop->reply) last_reply = action::Reply{from.term, std::move(*stop->reply)};
+    strand.end(std::move(stop->reason), ChildStrand::CallTerminate::yes, std::move(last_reply));
+  } else {
+    note_deferred(strand, from.term, first_action);
+  }
+}
+
+void PlainRunner::merge(const Term& state) { ChildStrand::running().object()->conflict(state); }
+
+void PlainRunner::handler_stops(Term reason) {
+  ChildStrand::running().end(std::move(reason), ChildStrand::CallTerminate::yes);
+}
+
+void PlainRunner::reply(const Term& from, Term value) {
+  ChildStrand::running().act(action::Reply{from, std::move(value)});
+}
+
+void PlainRunner::checkpoint(std::optional<action::Reply> reply) {
+  auto& replies = ChildStrand::running().wanted_checkpoint();
+  if (!replies) replies.emplace();
+  if (reply) replies->push_back(std::move(*reply));
+}
+
+void PlainRunner::save_now(RequestId request) {
+  ChildStrand& strand = ChildStrand::running();
+  auto replies =
+      std::exchange(strand.wanted_checkpoint(), {}).value_or(std::vector<action::Reply>());
+
+  std::optional<Term> state = strand.object()->save_state();
+  if (!state) throw std::logic_error("a checkpoint needs save_state()");
+  if (const auto cause = too_deep_to_share(measure(*state)))
+    throw GenServer::Exit{unsupported_term(*cause)};
+
+  strand.act(action::Checkpoint{std::move(*state), std::move(replies), request});
+}
+
+ChildAction PlainRunner::freeze(PauseStep step) {
+  std::optional<Term> state = ChildStrand::running().object()->save_state();
+  if (auto refusal = check_state_size(step, state.value_or(Term()))) return *std::move(refusal);
+  return action::Frozen{step, std::move(state)};
+}
+
+}  // namespace supervisorring

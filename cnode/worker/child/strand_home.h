@@ -1,0 +1,54 @@
+// StrandHome: what all strands of a node (child_strand.h) share. Threads that are left behind when
+// the node ends may still use it.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "otp/node/ring_time.h"
+#include "otp/term/durations.h"
+#include "worker/child/child_events.h"
+#include "worker/threads/strand_pool.h"
+
+namespace supervisorring {
+
+class ChildStrand;
+
+// A fatal signal in a callback. The thread that runs the strand stands still.
+struct StrandFault {
+  const ChildStrand& strand;
+  std::string signal;  // as SIGSEGV
+  const char* callback;
+};
+
+struct StrandHome {
+  // What a thread of its own has done for a child.
+  struct Done {
+    std::weak_ptr<ChildStrand> child;
+    RequestId request;
+    Term value;
+  };
+  void add_done(Done);  // any thread
+  void hand_on_done();  // the node's thread: to the children
+  Instant now() const { return clock ? clock().now : std::chrono::steady_clock::now(); }
+
+  StrandPool& pool;
+  Term node = {};     // its name. This and the next are set before the first strand begins
+  Term janitor = {};  // the process that is made ready for what is in the lists below
+  std::function<void(const StrandFault&)> on_fault = {};  // the same
+  std::mutex mutex = {};                                  // guards the next block
+  std::vector<Term> released = {};  // pids of killed children whose code has returned
+  std::vector<Done> done = {};
+  bool over = false;  // the pool may be gone
+  SharedDurations calls = {};
+  std::function<Time()> clock = {};                // see NativeRuntime::set_clock()
+  std::shared_ptr<const RingTime> ring_time = {};  // It is set like `node`, except in a TestWorker.
+  // A TestWorker takes the operations of supervisorring/durable.h here.
+  std::function<void(const Term& operation)> on_post = {};
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,59 @@
+#include "worker/child/strand_reports.h"
+
+#include <optional>
+
+#include "worker/child/child_strand.h"
+#include "worker/child/user_code.h"
+
+namespace supervisorring {
+
+std::string describe_callback(const ChildStrand& strand, const char* callback) {
+  std::string text = "the code of the C++ child " + std::string(strand.worker().module.atom_name());
+  if (const std::string name = strand.class_name(); !name.empty()) text += " (class " + name + ")";
+  text += std::string(", in ") + callback;
+
+  const SupervisedChild& child = strand.child();
+  if (!child.supervisor.is_atom()) return text;
+  return text + ", as child " + to_text(child.id, 200) + " of " + to_text(child.supervisor, 100);
+}
+
+std::string log_prefix(const ChildStrand& strand) {
+  const Worker& worker = strand.worker();
+  std::string text = "native child " + to_text(strand.pid());
+  if (!worker.name.is_nil()) text += " " + to_text(worker.name);
+  return text + " (" + to_text(worker.module) + ")";
+}
+
+std::vector<std::pair<LogLevel, std::string>> unlogged_lines(const ChildStrand& strand) {
+  std::vector<std::pair<LogLevel, std::string>> lines;
+  for (const ChildAction& any : strand.turn_actions())
+    if (const auto* const line = std::get_if<child_action::Log>(&any))
+      lines.emplace_back(line->level, log_prefix(strand) + ": " + line->text);
+  return lines;
+}
+
+void show_state(ChildStrand& strand, const Term& from, const Term& request) {
+  std::optional<Term> state;
+  const auto failure = try_callback("save_state", [&] {
+    if (strand.object() != nullptr) state = strand.object()->save_state();
+  });
+  if (failure) {
+    const Term callback = tuple(strand.worker().module, atom("save_state"));
+    const Term reason = tuple(atom("callback_failed"), callback, tuple(atom("error"), *failure));
+    return strand.act(child_action::Reply{from, tuple(atom("error"), reason)});
+  }
+
+  if (!state && (strand.actor() != nullptr || strand.is_server())) state = atom("nil");
+  if (!state) state = tuple(atom("cpp"), binary(strand.class_name()));
+  strand.act(child_action::ShowState{from, *std::move(state), request.is_atom("get_status")});
+}
+
+void show_preview(ChildStrand& strand, const Term& from) {
+  std::optional<Term> state;
+  const auto failure = try_callback("save_state", [&] { state = strand.object()->save_state(); });
+  if (failure || (state && check_state_size(PauseStep::none, *state)))
+    return strand.act(child_action::Reply{from, binary("the state cannot be sent")});
+  strand.act(child_action::Previewed{from, state ? tuple(*state) : Term()});
+}
+
+}  // namespace supervisorring

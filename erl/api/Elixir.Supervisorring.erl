@@ -21,7 +21,7 @@
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, 'handoff?'/0]).
 -export([which_children/1, count_children/1]).
 -export([call/3, call/4, cast/3, cast/4, stream/3, stream/4, explain/2, plan/1]).
--export([stored/1, stored_ids/1]).
+-export([stored/1, stored_ids/1, write_backup/3]).
 -export([status/0, bootstrap/0, drain/0, drain/1, undrain/0, undrain/1, leave/0, leave/1]).
 -export([cordon/0, cordon/1, uncordon/0, uncordon/1]).
 -export([global_sup_ref/1, local_sup_ref/1, child_manager_ref/1]).
@@ -296,6 +296,20 @@ stored(Sup) -> supervisorring_stored:stream(Sup).
 %% are deleted meanwhile, another one may come twice.
 -spec stored_ids(name()) -> Enumerable :: term().
 stored_ids(Sup) -> supervisorring_stored:stream_ids(Sup).
+
+%% @doc Writes an `Enumerable' of `{id, state}' into a backup file, which `ringnode restore' loads
+%% in bulk, and returns the number of states. It needs no ring, and constant memory.
+%%
+%% The options `name:' and `on_demand:' are those of the supervisor. Each state is saved as that
+%% module would save it, with its `dump/1' and its version. The optional `progress:' is called with
+%% the count so far, at least once in 1,000 states.
+%%
+%% Bad input raises `{:supervisorring, what, why}', as for a duplicate id or a state beyond 1 MiB.
+%% The file at the path is replaced only by a complete one.
+-spec write_backup(Enumerable :: term(), Path :: file:filename_all(),
+                   [supervisorring_import:option()]) -> non_neg_integer().
+write_backup(States, Path, Options) ->
+    supervisorring_import:write_enumerable(States, Path, Options).
 
 %% @doc Sends a cast to the child on any node, at most once. It is held while the child starts or is
 %% handed off. Returns `:ok', also if there is no such child.

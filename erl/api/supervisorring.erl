@@ -13,7 +13,7 @@
 -export([start_child/2, start_children/2, terminate_child/2, delete_child/2, restart_child/2]).
 -export([ensure_started/2, remove_child/2, whereis/2, copy_list/1]).
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, is_handoff/0]).
--export([which_children/1, count_children/1, fold_stored/3, fold_states/3]).
+-export([which_children/1, count_children/1, fold_stored/3, fold_states/3, write_backup/3]).
 -export([status/0, explain/2, plan/1, bootstrap/0, leave/0, leave/1]).
 -export([drain/0, drain/1, undrain/0, undrain/1, cordon/0, cordon/1, uncordon/0, uncordon/1]).
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
@@ -223,6 +223,20 @@ fold_stored(Sup, Fun, Acc) -> supervisorring_stored:fold_ids(Sup, Fun, Acc).
 %% store stays unavailable.
 -spec fold_states(sup(), fun((id(), State :: term(), Acc) -> Acc), Acc) -> Acc.
 fold_states(Sup, Fun, Acc) -> supervisorring_stored:fold(Sup, Fun, Acc).
+
+%% @doc Writes `{Id, State}' pairs into a backup file, which `ringnode restore' loads in bulk, and
+%% returns their number. It needs no ring, and constant memory. `States' is a list, whose tail may
+%% be a fun that returns the rest.
+%%
+%% The options `name' and `on_demand' are those of the supervisor. Each state is saved as that
+%% module would save it, with its `dump/1' and its version. The optional `progress' is called with
+%% the count so far, at least once in 1,000 states.
+%%
+%% Bad input raises `{supervisorring, What, Why}', as for a duplicate id or a state beyond 1 MiB.
+%% The file at `Path' is replaced only by a complete one.
+-spec write_backup(States :: supervisorring_import:source(), Path :: file:filename_all(),
+                   [supervisorring_import:option()]) -> non_neg_integer().
+write_backup(States, Path, Options) -> supervisorring_import:write(States, Path, Options).
 
 %% @private
 -spec states_page(sup(), Cursor :: term()) ->

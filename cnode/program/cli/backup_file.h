@@ -2,10 +2,11 @@
 //
 //   {supervisorring_backup, Version}
 //   [Record], any number of times. storage/interface/backup_record.h has the records
-//   {'end', Epoch, consistent | uncoordinated | stale}
+//   {'end', Epoch, consistent | uncoordinated | stale | import}
 //   Sha256, the digest of all bytes before it
 //
-// Versions 1 and 2 end with {'end', Epoch, Sha256} instead.
+// Versions 1 and 2 end with {'end', Epoch, Sha256} instead. The kind `import` is that of the files
+// which erl/api/supervisorring_import.erl writes.
 #pragma once
 
 #include <openssl/evp.h>

@@ -27,17 +27,17 @@ Term checksum_term(const BackupRecord& record) {
 std::optional<BackupRecord> unverified_record(const Term& term) {
   using Kind = BackupRecord::Kind;
   const bool is_spec = term.is_tagged("child", 4) || term.is_tagged("child", 5);
-  if (!is_spec && !term.is_tagged("state", 3) && !term.is_tagged("state", 5)) return std::nullopt;
-  const bool is_current = term.is_tuple(5);
+  const bool is_encoded = term.is_tuple(5) || term.is_tagged("state", 4);
+  if (!is_spec && !term.is_tagged("state", is_encoded ? term.size() : 3)) return std::nullopt;
   const Term key = is_spec ? tuple(term[1], term[2]) : term[1];
   const Term& value = term[is_spec ? 3 : 2];
-  auto rows = side_rows_in(is_current && !is_spec ? term[3] : Term());
-  if (!rows || !stored_key(key) || !key[0].is_atom() || (is_current && !value.is_binary()))
+  auto rows = side_rows_in(is_encoded && !is_spec ? term[3] : Term());
+  if (!rows || !stored_key(key) || !key[0].is_atom() || (is_encoded && !value.is_binary()))
     return std::nullopt;
   return BackupRecord{is_spec ? Kind::spec : Kind::state,
                       {key[0], key[1]},
                       key.is_tuple(3) ? key[2] : Term(),
-                      store::Value::of(is_current ? Bytes(value.bytes()) : external_form(value)),
+                      store::Value::of(is_encoded ? Bytes(value.bytes()) : external_form(value)),
                       *std::move(rows)};
 }
 

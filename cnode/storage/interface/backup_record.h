@@ -2,6 +2,7 @@
 //
 //   version 2   {state, Key, Bytes, [SideRow], Checksum} | {child, Supervisor, Id, Bytes, Checksum}
 //   version 1   {state, Key, State} | {child, Supervisor, Id, Spec}
+//   an import   {state, Key, Bytes, [SideRow]}, since a BEAM cannot compute the checksum
 //
 // Key is as in storage/interface/keys.h. A state stays the bytes that its owner has encoded, and
 // the checksum is derived from the one that the owner has computed.

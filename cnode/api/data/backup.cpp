@@ -203,6 +203,25 @@ void erase_states(ProcessContext& context, const BackupParts& parts, const Term&
   import_rest(context, parts, std::make_shared<PageImport>(std::move(page)));
 }
 
+void delete_unowned(ProcessContext& context, const BackupParts& parts, const Term& supervisor,
+                    const Term& ids, const RpcDone& done) {
+  if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
+  if (!parts.unowned.is_unowned(supervisor)) return done(atom("runs"));
+  if (!parts.views.is_active()) return done(try_again("the view is changing"));
+
+  struct Deletions {
+    std::size_t open;
+    Term answer = atom("ok");
+  };
+  const auto deletions = std::make_shared<Deletions>(Deletions{ids.size() + 1});
+  const auto deleted = [deletions, done](ProcessContext&, const StoreResult& result) {
+    if (!result) deletions->answer = try_again("the store answers " + to_text(result.reason()));
+    if (--deletions->open == 0) done(deletions->answer);
+  };
+  for (const Term& id : ids.elements()) parts.unowned.remove(context, {supervisor, id}, deleted);
+  deleted(context, StoreResult::ok());
+}
+
 void change_pause(ProcessContext& context, const BackupParts& parts, const Term& change,
                   const RpcDone& done) {
   if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
@@ -246,6 +265,8 @@ void serve_store_request(ProcessContext& context, BackupSteps& steps, const Term
   if (request.is_tagged("delete", 3))
     return parts.unowned.remove(context, {request[1], request[2]},
                                 answer_as_term(to_operator(done)));
+  if (request.is_tagged("delete_all", 3) && request[2].is_proper_list())
+    return delete_unowned(context, parts, request[1], request[2], done);
   if (request.is_tagged("messages", 3))
     return serve_message_request(context, {parts.dispatcher, parts.stores.store, parts.unowned},
                                  request[1], request[2], done);

@@ -13,6 +13,7 @@
 //   {read, Supervisor, Id}         as Store::read(), for `ringnode show`
 //   {read_with_rows, Supervisor, Id}    the same with the lazy rows, for `ringnode export`
 //   {delete, Supervisor, Id}       ok, for a child of a supervisor that no member runs
+//   {delete_all, Supervisor, [Id]} the same for all of them, or `runs` if a member may run it
 //   {messages, Supervisor, _}      see api/data/message_requests.h
 //   restart_stale                  ok. Instances whose state was imported start again from it
 //   {restore, view}                {ok, View}, which is to be asked before restart_stale
@@ -21,7 +22,8 @@
 //   {remove, Node}                 ok. The node is no member and no voter, without a quorum
 //
 // storage/interface/backup_record.h has the formats of a Record. All states come first. Any answer
-// may be {error, Text}. `snapshot` and `restore` may answer {wait, Text}, and are then repeated.
+// may be {error, Text}. `snapshot`, `restore` and `delete_all` may answer {wait, Text}, and are
+// then repeated.
 #pragma once
 
 #include "cluster/gossip/ring_view.h"

@@ -235,12 +235,18 @@ CLI::App* add_restore(CLI::App& app, RestoreOptions& options) {
                     "leave all timers and messages paused until resume");
   restore->add_option("File", options.path, "a file of ringnode backup, a pipe, or -")->required();
   // CLI11 would take an empty name for none, and so for all.
-  restore->add_option_function<std::string>(
+  CLI::Option* const sup = restore->add_option_function<std::string>(
       "Sup", [&options](const std::string& text) { options.supervisor = text; },
       "restore only this supervisor");
-  restore->add_option_function<std::string>(
+  CLI::Option* const id = restore->add_option_function<std::string>(
       "Id", [&options](const std::string& text) { options.id = text; },
       "restore only this id of it");
+  restore
+      ->add_option_function<std::string>(
+          "--as", [&options](const std::string& text) { options.new_name = text; },
+          "rename: move the data of Sup to a supervisor of this name")
+      ->needs(sup)
+      ->excludes(id);
   return restore;
 }
 

@@ -11,6 +11,7 @@
 #include "program/cli/backup_commands.h"
 #include "program/cli/backup_file.h"
 #include "program/cli/child_commands.h"
+#include "program/cli/rename.h"
 #include "program/cli/restore_index.h"
 #include "program/cli/store_client.h"
 
@@ -25,20 +26,8 @@ T readable(Result<T> result) {
   return std::move(result).value();
 }
 
-// Returns {child | state, Key}, where the key begins with the supervisor and the id.
-Term record_name(const Term& record) {
-  if (is_child_record(record)) return tuple(record[0], tuple(record[1], record[2]));
-  if (record.is_tuple() && record.size() >= 3 && record[1].is_tuple() && record[1].size() >= 2)
-    return tuple(record[0], record[1]);
-  throw admin::Refusal{ExitStatus::bad_input, "expected a record, got " + to_text(record, 200)};
-}
-
 Term child_of_record(const Term& name) {
   return tuple(atom("child"), tuple(name[1][0], name[1][1]));
-}
-
-std::size_t spec_hash_of(const Term& record) {
-  return is_child_record(record) ? std::hash<Term>()(record[3]) : 0;
 }
 
 std::optional<Error> check_backup_header(const InputFile& file) {
@@ -65,6 +54,10 @@ class Restore {
 
   bool overwrites() const { return options_.overwrite || options_.exact; }
   bool covers(const Term& name) const;
+  std::size_t hash_of(const Term& record) const;
+  // Returns the record as it is to be restored, or nullopt if it is to be left out.
+  std::optional<Term> as_restored(const Term& record) const;
+  void read_names();
   // Returns the backup's epoch.
   std::int64_t read_file();
   void choose_id(const std::unordered_set<Term>& in_file);
@@ -80,7 +73,8 @@ class Restore {
   std::ostream &out_, &errors_;
   const InputFile file_;
   StoreClient store_;
-  std::optional<Term> supervisor_;
+  std::optional<Term> supervisor_;  // In a rename, this is the new name.
+  std::optional<Rename> rename_;
   std::vector<Term> ids_;  // what the typed id can mean
   RestoreIndex index_;     // by record_name()
   std::size_t records_in_file_ = 0;
@@ -91,17 +85,35 @@ bool Restore::covers(const Term& name) const {
          (!options_.id || std::ranges::count(ids_, name[1][1]) > 0);
 }
 
-std::int64_t Restore::read_file() {
+std::size_t Restore::hash_of(const Term& record) const {
+  return rename_ || is_child_record(record) ? content_hash(record) : 0;
+}
+
+std::optional<Term> Restore::as_restored(const Term& record) const {
+  if (rename_) return rename_->apply(record);
+  return covers(record_name(record)) ? std::optional(record) : std::nullopt;
+}
+
+void Restore::read_names() {
   if (options_.supervisor) supervisor_ = admin::supervisor_named(*options_.supervisor);
   if (options_.id) ids_ = id_readings(*options_.id);
+  if (!options_.new_name) return;
+
+  const Term new_name = admin::supervisor_named(*options_.new_name);
+  rename_.emplace(supervisor_.value(), new_name, store_, index_);
+  supervisor_ = new_name;
+}
+
+std::int64_t Restore::read_file() {
   std::unordered_set<Term> ids_in_file;
   BackupReader reader = readable(BackupReader::open(file_));
   while (const auto records = readable(reader.next()))
-    for (const Term& record : records->elements()) {
+    for (const Term& found : records->elements()) {
       ++records_in_file_;
-      const Term name = record_name(record);
-      if (!covers(name)) continue;
-      index_.want(name, {records_in_file_, spec_hash_of(record)});
+      const auto record = as_restored(found);
+      if (!record) continue;
+      const Term name = record_name(*record);
+      index_.want(name, {records_in_file_, hash_of(*record)});
       if (options_.id) ids_in_file.insert(name[1][1]);
     }
   if (options_.supervisor && index_.count_wanted() == 0)
@@ -133,12 +145,14 @@ std::size_t Restore::import_records(const std::function<bool(const Term&)>& take
   while (const auto records = readable(reader.next())) {
     // No child is to start before every member has its state.
     std::vector<Term> states, children;
-    for (const Term& record : records->elements()) {
+    for (const Term& found : records->elements()) {
       ++position;
-      const Term name = record_name(record);
+      const auto record = as_restored(found);
+      if (!record) continue;
+      const Term name = record_name(*record);
       const auto wanted = index_.wanted(name);
       if (wanted && wanted->position == position && takes(name))
-        (is_child_record(record) ? children : states).push_back(record);
+        (is_child_record(*record) ? children : states).push_back(*record);
     }
     send(std::move(states));
     send(std::move(children));
@@ -155,7 +169,8 @@ Restore::Surplus Restore::find_surplus() {
       const Term name = record.is_tagged("state", 2) ? record : record_name(record);
       if (!covers(name) || name[1][0].atom_name().starts_with('$')) continue;
       const auto wanted = index_.wanted(name);
-      if (wanted && wanted->spec_hash == spec_hash_of(record)) continue;
+      if (wanted && (!is_child_record(record) || wanted->content_hash == content_hash(record)))
+        continue;
       ++(is_child_record(record) ? surplus.children : surplus.states);
       if (options_.exact) index_.add_surplus(name);
     }
@@ -215,16 +230,19 @@ std::string Restore::change_store() {
   std::string report = "restored " + std::to_string(index_.count_wanted() - skipped) + " records";
   if (skipped > 0)
     report += ", and skipped " + std::to_string(skipped) + " that the cluster has" +
-              (overwrites() ? "" : " (--overwrite replaces its states)");
+              (overwrites() || rename_ ? "" : " (--overwrite replaces its states)");
   if (options_.exact) report += remove_surplus();
   else if (options_.overwrite && !options_.id) report += count_surplus();
+  if (rename_) report += rename_->delete_originals(skipped);
   return report;
 }
 
 void Restore::run() {
+  read_names();
   const std::int64_t epoch = read_file();
   // A ring that cannot do all of it refuses here, before anything has changed.
   if (options_.exact) store_.ask(tuple(atom("erase"), Term()));
+  if (rename_) rename_->check_cluster({.states = overwrites(), .specs = options_.exact});
   if (options_.paused) store_.ask(tuple(atom("deliveries"), atom("pause")));
   store_.reserve_epochs(epoch);
 

@@ -13,6 +13,7 @@ struct RestoreOptions {
   AdminOptions node;
   std::string path;
   std::optional<std::string> supervisor, id;  // Everything else is left alone.
+  std::optional<std::string> new_name;        // It needs a supervisor, and excludes an id.
   bool overwrite = false;
   bool exact = false;  // It overwrites, and also removes what the backup lacks.
   bool paused = false;

@@ -81,7 +81,7 @@ void StoreClient::restart_stale() {
 
 Term StoreClient::export_pages(Term cursor, const std::function<void(const Term&)>& take) {
   while (!cursor.is_tagged("done", 2)) {
-    const Term page = ask(tuple(atom("export"), cursor), options_.timeout);
+    const Term page = ask(tuple(atom("export"), cursor));
     if (!page.is_tagged("ok", 5) || !page[1].is_proper_list())
       throw admin::Refusal{ExitStatus::no_answer, admin::why_not_done(page)};
     take(page[1]);

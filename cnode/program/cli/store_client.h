@@ -30,6 +30,8 @@ class StoreClient {
     return std::max<std::chrono::milliseconds>(std::chrono::seconds(30), options_.timeout);
   }
 
+  // Sends the request, and tells whether the node knows it.
+  bool knows(const Term& request);
   bool is_of_0_4();
   // Passes each page of the snapshot to `take`, and returns its epoch.
   Term export_pages(Term cursor, const std::function<void(const Term& records)>& take);
@@ -46,8 +48,6 @@ class StoreClient {
   using Clock = std::chrono::steady_clock;
   static constexpr std::chrono::seconds kProgressInterval{2};
 
-  // Sends the request, and tells whether the node knows it.
-  bool knows(const Term& request);
   Term ask(const Term& request, std::chrono::milliseconds timeout);
 
   const AdminOptions& options_;

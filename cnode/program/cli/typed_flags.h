@@ -105,7 +105,8 @@ inline std::vector<std::string> without_blank_flags(const CLI::App& app,
       value = *next++;
 
     if (!value || !typed_text(*value).empty()) kept.insert(kept.end(), first, next);
-    else if (is_node && std::ranges::count(kKept, name) > 0)
+    // A rename without its --as would be a restore over the old name.
+    else if (is_node ? std::ranges::count(kKept, name) > 0 : name == "--as")
       kept.insert(kept.end(), {name, *value});
   }
   kept.insert(kept.end(), next, arguments.end());

@@ -120,6 +120,11 @@ std::int64_t Restore::read_file() {
     throw admin::Refusal{ExitStatus::usage, file_.name + " has no " +
                                                 (options_.id ? "id " + *options_.id : "data") +
                                                 " of " + *options_.supervisor};
+  if (options_.exact && !supervisor_ && reader.kind().is_atom("import"))
+    throw admin::Refusal{ExitStatus::usage,
+                         file_.name +
+                             " has the imported states of one supervisor, so --exact would remove "
+                             "the data of all others: name that supervisor after the file"};
   if (options_.id) choose_id(ids_in_file);
   warn_of_backup_kind(file_.name, reader.kind(), errors_);
   return reader.epoch();

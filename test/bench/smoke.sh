@@ -19,7 +19,7 @@ at_once=$((2 * $(nproc)))
 # shellcheck source=test/bench/rows.sh
 . "$(dirname "$0")/rows.sh"
 
-postgres_rows="rows pooler database growth timers pending undue thirty distance"
+postgres_rows="rows pooler database growth timers pending undue thirty import distance"
 needs_postgres() { [[ " $postgres_rows " = *" $1 "* ]]; }
 
 run_row() { if [ "$1" = native ]; then run_native; else run_on_beam "$1"; fi; }

@@ -12,7 +12,8 @@ suite() -> [{timetrap, {seconds, 120}}].
 
 all() ->
     [a_published_schema_is_upgraded, a_refused_save_is_no_outage, a_slow_scan_delays_no_save,
-     timers_fire_with_one_connection, full_tls_records_are_read].
+     timers_fire_with_one_connection, full_tls_records_are_read,
+     a_new_password_is_read_from_the_passfile].
 
 init_per_suite(Config) -> postgres_kit:if_installed(Config).
 end_per_suite(_Config) -> ok.
@@ -56,6 +57,26 @@ timers_fire_with_one_connection(Config) ->
     "" = psql(server(Config), "create role app login password 'sesame' connection limit 1; "
                               "grant create on database postgres to app"),
     fire_timer(member(string:replace(url(server(Config)), "ring", "app"))).
+
+a_new_password_is_read_from_the_passfile(Config) ->
+    #{port := Port} = Server = server(Config),
+    File = store_kit:file(Config, "pgpass"),
+    Write = fun(Password) ->
+        ok = file:write_file(File, lists:concat(["127.0.0.1:", Port, ":postgres:app:", Password])),
+        ok = file:change_mode(File, 8#600)
+    end,
+    "" = psql(Server, "create role app login password 'first'; "
+                      "grant create on database postgres to app"),
+    Write("first"),
+    One = member([string:replace(url(Server), "ring:sesame", "app"), "?passfile=", File]),
+
+    "" = psql(Server, "alter role app password 'second'"),
+    ?assertEqual(1, run(One, 1, [{add, 1}])),
+    _ = psql(Server, "select pg_terminate_backend(pid) from pg_stat_activity "
+                     "where usename = 'app'"),
+    postgres_ring_kit:await_line(One, "password authentication failed"),
+    Write("second"),
+    ?assertEqual(2, run(One, 1, [{add, 1}])).
 
 %% libpq left the end of such a record in OpenSSL, and the member waited for the socket.
 full_tls_records_are_read(Config) ->

@@ -811,6 +811,12 @@ void PostgresStore::reserve_epochs(ProcessContext& context, Epoch epoch, Answer 
 
 void PostgresStore::import(ProcessContext& context, std::span<const BackupRecord> records,
                            Overwrite overwrite, Answer then) {
+  const auto is_bare_state = [](const BackupRecord& record) {
+    return record.kind == BackupRecord::Kind::state && record.side_rows.empty();
+  };
+  if (overwrite == Overwrite::no && std::ranges::all_of(records, is_bare_state))
+    return import_new_states(context, records, std::move(then));
+
   postgres::Request request;
   request.statements.push_back({postgres::kOutwaitWriters});
   std::vector<std::size_t> ends;  // of each record's statements
@@ -835,6 +841,26 @@ void PostgresStore::import(ProcessContext& context, std::span<const BackupRecord
     for (const std::size_t end : ends)
       if (!postgres::is_imported(outcome.results.first(end))) ++skipped;
     return StoreResult::ok(Term::unsigned_integer(skipped));
+  };
+  submit_for_backup(context, session_, std::move(request), std::move(then));
+}
+
+void PostgresStore::import_new_states(ProcessContext& context,
+                                      std::span<const BackupRecord> records, Answer then) {
+  std::vector<postgres::NewState> states;
+  for (const BackupRecord& record : records) {
+    const Term name = name_of(record.child);
+    states.push_back({postgres::record_key(name, record.part), external_form(name), record.value});
+  }
+
+  postgres::Request request{postgres::import_new_states(states)};
+  request.statements.insert(request.statements.begin(), {postgres::kOutwaitWriters});
+  request.conclude = [this, count = states.size()](ProcessContext& in, const Outcome& outcome) {
+    const auto [written, fenced] = postgres::import_new_states_result(outcome.results);
+    std::vector<postgres::RowKey> keys;
+    for (const std::string& digest : fenced) keys.push_back({digest});
+    refresh(in, keys);
+    return StoreResult::ok(Term::unsigned_integer(count - written));
   };
   submit_for_backup(context, session_, std::move(request), std::move(then));
 }

@@ -138,6 +138,7 @@ class PostgresStore final : public Store {
   Holding& holding(ProcessContext&, const Term& name);
   std::optional<Serial> begin_request(ProcessContext&, const ChildKey&, Role, Answer&);
   StoreResult superseded(ProcessContext&, const Term& name, Serial);
+  void import_new_states(ProcessContext&, std::span<const BackupRecord>, Answer);
   void submit_for_backup(ProcessContext&, postgres::Session&, postgres::Request, Answer);
   std::optional<postgres::ClaimId> last_claim(const Term& name) const;
   void remove(ProcessContext&, const Term& name, std::optional<postgres::ClaimId>, Answer);

@@ -130,4 +130,17 @@ sql::Transaction import_spec(const std::string& name, std::string label, std::st
                              Overwrite);
 inline bool is_imported(Replies replies) { return !replies.back().empty(); }
 
+// Imports states without side rows at a fraction of the cost, and skips those that exist.
+struct NewState {
+  store::Key key;
+  std::string label;
+  store::Value value;
+};
+sql::Transaction import_new_states(std::span<const NewState>);
+struct ImportedStates {
+  std::size_t written = 0;
+  std::vector<std::string> fenced = {};  // the keys of those children that have had a holder
+};
+ImportedStates import_new_states_result(Replies);
+
 }  // namespace supervisorring::postgres

@@ -298,6 +298,22 @@ inline constexpr const char* kImportState = R"(
   update children set holder = null, claim = nextval('next_claim'), hop = 0
   where key = $2 and exists (select from written) returning )" SUPERVISORRING_NOTIFY;
 
+// These two do the same for arrays of states that have no side rows and overwrite nothing. The
+// first takes keys and names, and the second keys, parts, states and checksums. That one returns
+// each key that it has written, and whether it has fenced. A child that was never claimed needs no
+// fence.
+inline constexpr const char* kPrepareImports = R"(
+  insert into children as c (key, name) select distinct on (key) * from unnest($2, $3) r (key, name)
+  on conflict (key) do update set name = c.name where false)";
+inline constexpr const char* kImportNewStates = R"(
+  with written as (
+    insert into states select * from unnest($2, $3, $4, $5) on conflict do nothing returning key),
+  fenced as (
+    update children set holder = null, claim = nextval('next_claim'), hop = 0
+    where key = any(array(table written)) and claim <> 0
+    returning key, )" SUPERVISORRING_NOTIFY R"()
+  select key, key in (select key from fenced) from written)";
+
 // Deletes the state of the part $3 with its side rows, and fences the holder.
 inline constexpr const char* kEraseState = R"(
   with erased as (delete from states where key = $2 and part = $3 returning 1)

@@ -9,9 +9,9 @@
 #include "program/cli/admin_client.h"
 #include "program/cli/command_files.h"
 #include "program/cli/export_json.h"
-#include "storage/interface/row_format.h"
 #include "storage/interface/store.h"
 #include "supervisorring/external_format.h"
+#include "worker/rows/row_format.h"
 #include "worker/server/server_protocol.h"
 
 namespace supervisorring {

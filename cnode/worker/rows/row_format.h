@@ -11,6 +11,9 @@
 
 namespace supervisorring::row_format {
 
+// All names begin with this, as store::kLazyRows says. A write that erases it deletes all rows.
+inline constexpr const char* kAllRows = "k";
+
 struct RowKey {
   Term collection;  // an atom
   Term key;         // an integer of 64 bits, or a binary

@@ -1,9 +1,8 @@
-#include "storage/interface/row_format.h"
+#include "worker/rows/row_format.h"
 
 #include <cstddef>
 #include <cstdint>
 
-#include "storage/interface/types.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring::row_format {
@@ -23,7 +22,7 @@ Result<std::string> prefix_of(const Term& collection) {
   if (!collection.is_atom() || collection.atom_name().size() > kMaxCollectionBytes)
     return Error{"a collection is an atom of at most 255 bytes, not " + to_text(collection, 100)};
 
-  std::string prefix = store::kLazyRows;
+  std::string prefix = kAllRows;
   prefix += static_cast<char>(collection.atom_name().size());
   prefix += collection.atom_name();
   return prefix;
@@ -46,7 +45,7 @@ Result<std::string> name_of(const RowKey& row) {
 }
 
 std::optional<RowKey> key_in(std::string_view name) {
-  if (!store::is_lazy_row(name) || name.size() < 2) return std::nullopt;
+  if (!name.starts_with(kAllRows) || name.size() < 2) return std::nullopt;
   const std::size_t size = static_cast<unsigned char>(name[1]);
   if (name.size() < size + 3) return std::nullopt;
 

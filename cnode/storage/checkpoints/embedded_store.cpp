@@ -323,8 +323,11 @@ void EmbeddedStore::read_rows(ProcessContext& context, const Child& child, Role 
                               const store::RowQuery& query, Repaired repaired, Answer then) {
   const Run read_now = [=, this](ProcessContext& in, const Answer& answer) {
     const store::RecordPtr record = replica().find({child.name, {}});
-    const Basis& basis = holding(child, role).basis({});
-    const store::Version* const version = to_continue(record->versions, basis, consistency());
+    const Holding& own = holding(child, role);
+    const store::Version* version = to_continue(record->versions, own.basis({}), consistency());
+    // The holder serves during a C++ candidate's setup, and then sends it the latest state.
+    if (!version && role == Role::candidate && !own.shadow && has_state(*record))
+      version = to_restore(record->versions, own.basis({}), consistency());
     if (!version && !record->lost)
       return answer(in, has_state(*record) ? StoreError::superseded : StoreResult::ok(Term()));
 

@@ -175,6 +175,8 @@ class Actor : public ActorBase {
       warn_of_hook("upgrade is not called, since it is private or has the wrong signature");
     if constexpr (detail::has_stray_activate<Self>())
       warn_of_hook("activate is not called, since the class does not derive from Activated");
+    if constexpr (requires { &Self::upgrade_row; } && !std::is_convertible_v<Self*, UpgradesRows*>)
+      warn_of_hook("upgrade_row is not called, since UpgradesRows is no public base of the class");
     detail::for_each_doubtful_callback<Self>([this](const char* name, auto callback) {
       if (detail::overrider(*this, callback) ==
           detail::overrider(*std::make_unique<Actor>(), callback))

@@ -8,6 +8,7 @@
 //   - A suspended handler is destroyed before terminate(), and before any member of the worker.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string_view>
 
@@ -29,6 +30,14 @@ class __attribute__((visibility("default"))) Activated {
  public:
   virtual ~Activated() = default;
   virtual void activate() = 0;
+};
+
+// A further base for the class of a server that has rows (durable.h). upgrade_row() runs at each
+// read of a row that an older version of the state has put, and its result is not saved.
+class __attribute__((visibility("default"))) UpgradesRows {
+ public:
+  virtual ~UpgradesRows() = default;
+  virtual Term upgrade_row(std::int64_t version, std::string_view collection, const Term& old) = 0;
 };
 
 class ActorBase : public GenServer {

@@ -1,7 +1,8 @@
-// Timers and messages that are saved with the state of a server on demand.
+// Timers, messages and rows that are saved with the state of a server on demand.
 //
-// They take effect if the handler returns and its state is saved, and then change their target
-// exactly once. guides/reference-cpp.md has an example, and reference-servers.md the rules.
+// Timers and messages take effect if the handler returns and its state is saved, and then
+// change their target exactly once. guides/reference-cpp.md has an example, and
+// reference-servers.md the rules.
 //
 // In setup() and activate(), a timer of the same name and period keeps its time, and nothing takes
 // effect before the server has a saved state.
@@ -10,12 +11,20 @@
 // std::invalid_argument for a time, a name or an id that is out of range. With a full backlog,
 // tell() and schedule() throw GenServer::Exit with the reason {backlog_full, Text}.
 //
+// Rows are saved and undone with the state too, and are read from the store on demand. What
+// init() or setup() puts before the saved state is loaded counts only if there is none. Beyond a
+// limit the request fails with {not_saved, Text}.
+//
 // In a TestWorker (testing.h), sent() has what was told, to {Supervisor, Id}, and advance() fires
-// the timers.
+// the timers. Rows need AsServer there.
 #pragma once
 
+#include <optional>
+#include <string>
 #include <string_view>
 #include <type_traits>
+#include <utility>
+#include <vector>
 
 #include "supervisorring/actor.h"
 #include "supervisorring/child_ref.h"
@@ -34,6 +43,42 @@ Term durable_message(const Given&... given) {
                 "SR_HANDLERS has to list the handler, and the arguments have to fit it");
   return typed_request<Class, Handler>(given...);
 }
+
+// As a state, a row is refused if the type could not save it again without a loss.
+template <class T>
+T from_row(std::string_view collection, const Term& key, const Term& stored) {
+  Mismatch mismatch;
+  mismatch.exactness = Mismatch::Exactness::preferred;
+  mismatch.allows_absent_keys = true;
+  std::optional<T> value = decode_as<T>(stored, mismatch);
+  const auto checked = value ? StoredForm::of(stored, saved_term(*value)) : Error{mismatch.text()};
+  if (checked) return *std::move(value);
+
+  constexpr std::size_t kShown = 100;
+  throw GenServer::Exit{
+      tuple(atom("bad_state"), binary("the row " + to_text(key, kShown) + " of " +
+                                      std::string(collection) + ": " + checked.error()))};
+}
+
+// Awaits a function of durable_terms.h, which `read` calls with the continuation.
+template <class Found, class Read>
+class RowsAwaiter {
+ public:
+  explicit RowsAwaiter(Read read) : read_(std::move(read)) {}
+
+  bool await_ready() const { return false; }
+  void await_suspend(std::coroutine_handle<> handler) {
+    read_([this, handler](Found found) {
+      found_ = std::move(found);
+      handler.resume();
+    });
+  }
+  Found await_resume() { return std::move(found_); }
+
+ private:
+  Read read_;
+  Found found_;
+};
 
 }  // namespace supervisorring::detail
 
@@ -71,6 +116,42 @@ template <class Id, class... Arguments>
 void tell(const Retry& retry, std::string_view supervisor, const Id& id, std::string_view name,
           const Arguments&... arguments) {
   tell(retry, atom(supervisor), as_term(id), detail::request_of(name, arguments...));
+}
+
+// ---- rows. A value is converted as a state is -------------------------------------------------
+
+template <class Value>
+void put_row(std::string_view collection, const RowKey& key, const Value& value) {
+  if constexpr (std::is_convertible_v<const Value&, std::string_view>)
+    put_row(collection, key, binary(std::string_view(value)));
+  else put_row(collection, key, detail::saved_term(value));
+}
+
+// A row that is no `Value` throws GenServer::Exit with the reason {bad_state, Text}.
+template <class Value = Term>
+Task<std::optional<Value>> get_row(std::string collection, RowKey key) {
+  const auto read = [&](auto then) { get_row(collection, key, std::move(then)); };
+  detail::RowsAwaiter<std::optional<Term>, decltype(read)> awaiter(read);
+  const std::optional<Term> found = co_await awaiter;
+
+  if (!found) co_return std::nullopt;
+  co_return std::optional<Value>(std::in_place,
+                                 detail::from_row<Value>(collection, key.term(), *found));
+}
+
+// Returns the keys and values in ascending order of the keys, and throws as get_row() does.
+template <class Key = Term, class Value = Term>
+Task<std::vector<std::pair<Key, Value>>> rows(std::string collection, RowRange range = {}) {
+  const auto read = [&](auto then) { rows(collection, range, std::move(then)); };
+  detail::RowsAwaiter<std::vector<Row>, decltype(read)> awaiter(read);
+  const std::vector<Row> found = co_await awaiter;
+
+  std::vector<std::pair<Key, Value>> typed;
+  typed.reserve(found.size());
+  for (const Row& row : found)
+    typed.emplace_back(detail::from_row<Key>(collection, row.key, row.key),
+                       detail::from_row<Value>(collection, row.key, row.value));
+  co_return typed;
 }
 
 }  // namespace supervisorring::durable

@@ -2,10 +2,15 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <functional>
 #include <limits>
 #include <optional>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+#include <vector>
 
 #include "supervisorring/any_duration.h"
 #include "supervisorring/term.h"
@@ -49,5 +54,64 @@ void cancel(const Term& name);
 // The message or timer whose handler runs comes again after the delay, and no attempt is counted.
 // The handler's state is saved as usual. Throws std::logic_error in any other callback.
 void postpone(detail::AnyDuration delay);
+
+// The key of a row is an integer of 64 bits, or at most 1,024 bytes. Integers sort first.
+class RowKey {
+ public:
+  RowKey(Term key) : term_(std::move(key)) {}
+  template <std::integral Integer>
+  RowKey(Integer key)
+      : term_(std::is_signed_v<Integer> ? integer(static_cast<std::int64_t>(key))
+                                        : Term::unsigned_integer(static_cast<std::uint64_t>(key))) {
+  }
+  template <std::convertible_to<std::string_view> Text>
+  RowKey(const Text& key) : term_(binary(std::string_view(key))) {}
+
+  const Term& term() const { return term_; }
+
+ private:
+  Term term_;
+};
+
+struct Row {
+  Term key, value;
+};
+
+// Selects rows, as in RowRange().before(17).last(50). Both bounds are exclusive. It is no struct
+// with named fields, since g++ 12 destroys those twice in a co_await expression.
+class RowRange {
+ public:
+  RowRange() = default;
+  [[nodiscard]] RowRange after(RowKey key) const {
+    return {std::move(key), before_, count_, takes_last_};
+  }
+  [[nodiscard]] RowRange before(RowKey key) const {
+    return {after_, std::move(key), count_, takes_last_};
+  }
+  // Each of these replaces the other.
+  [[nodiscard]] RowRange first(std::int64_t count) const { return {after_, before_, count, false}; }
+  [[nodiscard]] RowRange last(std::int64_t count) const { return {after_, before_, count, true}; }
+
+ private:
+  friend void rows(std::string_view, const RowRange&, std::function<void(std::vector<Row>)>);
+  RowRange(std::optional<RowKey> after, std::optional<RowKey> before, std::int64_t count,
+           bool takes_last)
+      : after_(std::move(after)),
+        before_(std::move(before)),
+        count_(count),
+        takes_last_(takes_last) {}
+
+  std::optional<RowKey> after_, before_;
+  std::int64_t count_ = std::numeric_limits<std::int64_t>::max();
+  bool takes_last_ = false;
+};
+
+void put_row(std::string_view collection, const RowKey&, const Term& value);
+void delete_row(std::string_view collection, const RowKey&);
+// `then` runs later, but as a part of the calling handler: no message is handled between the two,
+// and their changes are saved or undone together. The rows are in ascending order of their keys.
+void get_row(std::string_view collection, const RowKey&,
+             std::function<void(std::optional<Term>)> then);
+void rows(std::string_view collection, const RowRange&, std::function<void(std::vector<Row>)> then);
 
 }  // namespace supervisorring::durable

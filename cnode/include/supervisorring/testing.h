@@ -21,6 +21,14 @@
 
 namespace supervisorring {
 
+// A row of a server on demand (durable.h), as its store has it.
+struct SavedRow {
+  std::string collection;
+  Term key, value;
+
+  bool operator==(const SavedRow&) const = default;
+};
+
 // With this argument, the worker runs as a server on demand does in a ring: a bad request fails
 // alone, and a new object goes on from the last good state.
 struct AsServer {
@@ -28,8 +36,9 @@ struct AsServer {
 
   Term id;
   Term supervisor = atom("test");
-  std::optional<Term> saved;  // the state that it finds, as saved() returns it
-  std::int64_t version = 1;   // of that state
+  std::optional<Term> saved;   // the state that it finds, as saved() returns it
+  std::int64_t version = 1;    // of that state
+  std::vector<SavedRow> rows;  // They have that version too, and need `saved`.
 };
 
 // TestWorker without its type.
@@ -78,6 +87,8 @@ class TestWorkerBase {
   // since the last time.
   std::vector<Message> failed();
   std::optional<Term> saved() const;
+  std::vector<SavedRow> saved_rows()
+      const;  // Those of a collection are in the order of their keys.
 
  private:
   struct Impl;

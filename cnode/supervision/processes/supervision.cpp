@@ -86,6 +86,17 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
     state_->committer.save(context, Committer::Source::native, child->key, child->role, Term(),
                            record, edits, answer_in_caller(context, std::move(then)));
   });
+  native.set_read_rows(
+      [this](ProcessContext& context, const Term& sup, const Term& query, StoreAnswer then) {
+        const auto child = calling_child(context, state_->supervisors.find(sup));
+        if (!child) return then(context, StoreError::no_supervisor);
+        state_->committer.read_rows(context, child->key, child->role, query,
+                                    answer_in_caller(context, std::move(then)));
+      },
+      [this](ProcessContext& context, const Term& sup) {
+        const auto child = calling_child(context, state_->supervisors.find(sup));
+        return child && child->role == Role::candidate;
+      });
   node.at_start([this, top = std::move(top)](ProcessContext& context) {
     const auto spawn = [&](std::unique_ptr<Process> process, const Term& name, TrapExit trap) {
       SpawnOptions options{name, trap};

@@ -33,6 +33,11 @@ bool Awaited::is_answer(const ChildEvent& event) const {
          std::holds_alternative<child_event::Failed>(event);
 }
 
+bool Awaited::is_stale(const ChildEvent& event) const {
+  const auto* const answer = std::get_if<child_event::Succeeded>(&event);
+  return answer != nullptr && !requests_.contains(answer->request);
+}
+
 std::optional<Awaited::Timer> Awaited::take_timer(RequestId id) {
   return take_awaited(timers_, id);
 }

@@ -35,6 +35,8 @@ class Awaited {
   std::size_t open_requests() const { return requests_.size(); }
   // Tells whether a suspended handler may be waiting for the event.
   bool is_answer(const ChildEvent&) const;
+  // Tells whether the event is the success of a request that has been forgotten.
+  bool is_stale(const ChildEvent&) const;
 
   void add_timer(RequestId id, Timer timer) { timers_.emplace(id, std::move(timer)); }
   std::optional<Timer> take_timer(RequestId);

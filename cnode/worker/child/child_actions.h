@@ -3,6 +3,7 @@
 // An action with a RequestId is answered by the event Succeeded or Failed.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <variant>
@@ -10,6 +11,7 @@
 
 #include "otp/node/effect.h"
 #include "worker/child/child_events.h"
+#include "worker/rows/row_read.h"
 #include "worker/server/server_reports.h"
 
 namespace supervisorring {
@@ -156,12 +158,17 @@ struct ServerReport {
   bool is_idle_server = false;
   RequestId request = RequestId::none;  // It is answered when everything is saved.
 };
+// The answer is the read's result, or the text with which the store has refused it.
+struct ReadRows {
+  std::shared_ptr<RowRead> read;
+  RequestId request;
+};
 
-using Any =
-    std::variant<Send, Cast, Call, Erpc, Reply, Defer, Monitor, Demonitor, Link, Unlink, TrapExits,
-                 SendExit, StartTimer, CancelTimer, Log, KeepFile, ClaimEpoch, Checkpoint, Join,
-                 Leave, LeaveAll, BeginStream, EndStream, ShowState, InitDone, SlowSetup, Previewed,
-                 Flushed, Frozen, StateTooLarge, StateTaken, End, ServerFrozen, ServerReport>;
+using Any = std::variant<Send, Cast, Call, Erpc, Reply, Defer, Monitor, Demonitor, Link, Unlink,
+                         TrapExits, SendExit, StartTimer, CancelTimer, Log, KeepFile, ClaimEpoch,
+                         Checkpoint, Join, Leave, LeaveAll, BeginStream, EndStream, ShowState,
+                         InitDone, SlowSetup, Previewed, Flushed, Frozen, StateTooLarge, StateTaken,
+                         End, ServerFrozen, ServerReport, ReadRows>;
 
 }  // namespace child_action
 

@@ -47,6 +47,9 @@ class ChildRunner {
   // Passes the state of a duplicate to conflict().
   virtual void merge(const Term& state) = 0;
   virtual void handler_stops(Term reason) = 0;
+  // The handler is not done before the store has answered, and no other one may run.
+  virtual bool awaits_rows() const { return false; }
+  virtual bool brings_rows(const ChildEvent&) const { return false; }
   // Follows each event while the child runs.
   virtual void finish_job() {}
   // The running child has crashed. Returns false if that ends it.
@@ -64,6 +67,8 @@ class ChildRunner {
   virtual bool is_idle() const { return false; }
   // The child handles no more messages, and ends when its state is saved.
   virtual bool is_stopping() const { return false; }
+  // It may begin a read of rows, for which the Freeze then waits.
+  virtual void before_freeze() {}
   // Returns the answer to a Freeze that takes the state. Throws what the object throws.
   virtual ChildAction freeze(PauseStep) = 0;
   // Returns the event that stops a child that traps exits, behind its earlier messages.

@@ -38,7 +38,9 @@ ActorBase* ChildStrand::actor() const {
   return is_actor_ ? static_cast<ActorBase*>(object_.get()) : nullptr;
 }
 
-bool ChildStrand::is_suspended() const { return actor() != nullptr && actor()->is_suspended(); }
+bool ChildStrand::has_suspended_handler() const {
+  return actor() != nullptr && actor()->is_suspended();
+}
 
 bool ChildStrand::holds_messages() const { return is_suspended() || runner().is_stopping(); }
 
@@ -124,10 +126,12 @@ int ChildStrand::handle_mailbox() {
     work_->batch.handled_bytes += next->size;
     if (handled++ == 0) began = std::chrono::steady_clock::now();
     mailbox_.set_begun(handled);
+    // The answer to a server's deletion of itself is stale, and a step might bring the server back.
+    const bool runs_callback =
+        !std::holds_alternative<event::Flush>(next->event) && !work_->awaited.is_stale(next->event);
     dispatch(next->event);
     if (work_->start.is_unanswered()) work_->start.resume(*this);
-    else if (state_ == State::running && !std::holds_alternative<event::Flush>(next->event))
-      runner().finish_job();
+    else if (state_ == State::running && runs_callback) runner().finish_job();
     if (work_->freeze && !holds_messages()) handle_freeze({*std::exchange(work_->freeze, {})});
   }
   if (work_ && work_->calls > 0)
@@ -147,10 +151,14 @@ std::optional<Mailbox::Queued> ChildStrand::next_event() {
   }
   while (batch.has_next() || mailbox_.refill(batch)) {
     Mailbox::Queued& next = batch.events[batch.next++];
-    if (!holds || (is_suspended() && work_->awaited.is_answer(next.event))) return std::move(next);
+    if (!holds || passes_hold(next.event)) return std::move(next);
     batch.postponed.push_back(std::move(next));
   }
   return std::nullopt;
+}
+
+bool ChildStrand::passes_hold(const ChildEvent& event) const {
+  return has_suspended_handler() ? work_->awaited.is_answer(event) : runner().brings_rows(event);
 }
 
 Mailbox::Wants ChildStrand::wanted_events() const {
@@ -303,6 +311,7 @@ void ChildStrand::handle_flush(PauseStep step) {
 }
 
 void ChildStrand::handle_freeze(const event::Freeze& freeze) {
+  if (freeze.takes_state && state_ == State::running && !holds_messages()) runner().before_freeze();
   // The state would show half of a suspended handler.
   if (freeze.takes_state && holds_messages()) {
     work().freeze = freeze.step;

@@ -107,7 +107,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   }
   ServerRunner* server_runner() const { return server_runner_.get(); }  // null for other children
   ServerLayer* server() const { return server_runner_ ? server_runner_->layer() : nullptr; }
-  bool is_suspended() const;
+  bool has_suspended_handler() const;  // a coroutine
+  bool is_suspended() const { return has_suspended_handler() || runner().awaits_rows(); }
   // The calling thread runs this child's code.
   bool runs_here() const { return running_ == this; }
   Awaited& awaited() { return work().awaited; }
@@ -167,6 +168,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   std::optional<Mailbox::Queued> next_event();
   Mailbox::Wants wanted_events() const;
   bool holds_messages() const;  // all but answers
+  bool passes_hold(const ChildEvent&) const;
   void handle_urgent();
   Next finish_turn(int handled);
   void clean_up();

@@ -93,8 +93,8 @@ void GenServer::Process::call_child(const Term& supervisor, const Term& id, Term
   Term options = integer(ms.count());
   if (ServerLayer* const server = strand_.server())
     options = list({tuple(atom("timeout"), options),
-                    tuple(atom("$inner"),
-                          server->inner_call(tuple(supervisor, id), ms, strand_.is_suspended()))});
+                    tuple(atom("$inner"), server->inner_call(tuple(supervisor, id), ms,
+                                                             strand_.has_suspended_handler()))});
   erpc(node_name(), "supervisorring", "call", {supervisor, id, std::move(request), options},
        kForever, [server = strand_.server(), then = std::move(then)](const Answer& answer) {
          if (server != nullptr && answer.ok && answer.value.is_tagged("$receipt", 3)) {

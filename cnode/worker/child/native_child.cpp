@@ -373,6 +373,7 @@ void NativeChild::dispatch(ProcessContext& context, ChildAction& any) {
       },
       [&](const action::ServerFrozen& a) { server()->frozen(context, a); },
       [&](const action::ServerReport& a) { server()->take_report(context, a); },
+      [&](const action::ReadRows& a) { server()->read_rows(context, a); },
       [&](const auto& other) { perform(context, other); }};
   std::visit(cases, any);
 }

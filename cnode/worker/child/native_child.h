@@ -31,6 +31,8 @@ struct NativeRuntime::Impl {
   Term control;  // a reference, once there is a janitor
   Checkpoint checkpoint;
   CommitServer commit;
+  ReadRows read_rows;
+  IsCandidate is_candidate;
   ClaimEpoch claim_epoch;
   Beams beams = [](const Term&) { return std::vector<Term>(); };
   StuckCallbacks callbacks;

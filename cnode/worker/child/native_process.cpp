@@ -96,6 +96,11 @@ void NativeRuntime::set_checkpoint(Checkpoint checkpoint) {
 
 void NativeRuntime::set_commit(CommitServer commit) { impl_->commit = std::move(commit); }
 
+void NativeRuntime::set_read_rows(ReadRows read, IsCandidate is_candidate) {
+  impl_->read_rows = std::move(read);
+  impl_->is_candidate = std::move(is_candidate);
+}
+
 void NativeRuntime::set_claim_epoch(ClaimEpoch claim) { impl_->claim_epoch = std::move(claim); }
 
 void NativeRuntime::set_beams(Beams beams) { impl_->beams = std::move(beams); }

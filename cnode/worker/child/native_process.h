@@ -61,6 +61,11 @@ class NativeRuntime {
   using CommitServer = std::function<void(ProcessContext&, const Term& supervisor,
                                           const Term& record, const Term& edits, StoreAnswer then)>;
   void set_commit(CommitServer);
+  // The same. They read the rows of such a server, and tell whether it is a handoff's candidate.
+  using ReadRows = std::function<void(ProcessContext&, const Term& supervisor, const Term& query,
+                                      StoreAnswer then)>;
+  using IsCandidate = std::function<bool(ProcessContext&, const Term& supervisor)>;
+  void set_read_rows(ReadRows, IsCandidate);
   // The same. It claims an epoch for the child.
   using ClaimEpoch = std::function<void(ProcessContext&, const Term& supervisor, StoreAnswer then)>;
   void set_claim_epoch(ClaimEpoch);

@@ -297,6 +297,10 @@ std::optional<Term> TestWorkerBase::saved() const {
   return impl_->server ? impl_->server->saved() : std::nullopt;
 }
 
+std::vector<SavedRow> TestWorkerBase::saved_rows() const {
+  return impl_->server ? impl_->server->saved_rows() : std::vector<SavedRow>();
+}
+
 void TestWorkerBase::answer(const Request& request, const Answer& answer) {
   impl_->push(child_event::answer(RequestId{request.number}, answer.ok, answer.value));
 }

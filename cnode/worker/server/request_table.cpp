@@ -59,8 +59,16 @@ RequestTable::RequestTable(const Term& horizon, const Term& entries, const Term&
   }
   for (const auto& [key, entry] : entries.pairs()) {
     if (key.is_atom(server::kDeletedMark)) is_deleted_ = true;
-    else add(key, WallMs{entry[0].to_int64()}, entry[1]);
+    else if (!key.is_atom(server::kRowsMark)) add(key, WallMs{entry[0].to_int64()}, entry[1]);
   }
+  set_own_row_bytes(own_row_bytes_in(entries));
+}
+
+std::size_t RequestTable::own_row_bytes_in(const Term& entries) {
+  const Term* const mark = entries.find(server::kRowsMark);
+  if (mark == nullptr) return 0;
+  const Term& result = (*mark)[1];
+  return static_cast<std::size_t>(result[1].to_int64());
 }
 
 std::pair<Admission, Term> RequestTable::check(const Term& key, WallMs expires, WallMs now) {
@@ -207,6 +215,9 @@ Term RequestTable::to_term() const {
     pairs.emplace_back(key, tuple(supervisorring::to_term(entry.until), entry.result));
   if (is_deleted_)
     pairs.emplace_back(atom(server::kDeletedMark), tuple(integer(0), tuple(atom("ok"), Term())));
+  if (own_row_bytes_ > 0)
+    pairs.emplace_back(atom(server::kRowsMark),
+                       tuple(integer(0), tuple(atom("ok"), integer(own_row_bytes_))));
   return Term::map(std::move(pairs));
 }
 

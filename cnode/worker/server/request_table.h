@@ -45,6 +45,11 @@ class RequestTable {
   // The record of a server that has deleted itself is marked by an inline entry.
   bool is_deleted() const { return is_deleted_; }
   void set_deleted(bool is_deleted) { is_deleted_ = is_deleted; }
+  // Another one has the size of the application's rows, unless that is 0.
+  std::size_t own_row_bytes() const { return own_row_bytes_; }
+  void set_own_row_bytes(std::size_t bytes) { own_row_bytes_ = static_cast<std::uint32_t>(bytes); }
+  // Reads that entry. Throws BadTerm unless the map is like a result of to_term().
+  static std::size_t own_row_bytes_in(const Term& entries);
 
   // Returns the encoded horizon and inline entries, and the edits (storage/interface/store.h) that
   // have to commit with them. `room` is what the state leaves of the record.
@@ -80,6 +85,7 @@ class RequestTable {
   Bytes encoded() const;
 
   bool is_deleted_ = false;
+  std::uint32_t own_row_bytes_ = 0;
   WallMs horizon_{};
   Duration doubt_{};
   std::unordered_map<Term, Entry> inline_;

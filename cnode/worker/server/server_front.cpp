@@ -47,7 +47,7 @@ Term ServerFront::load(const Term& record) {
   try {
     if (!server::is_record(record)) return record;
     ledger_.load(record);
-    has_many_rows_ = has_many_side_rows(record);
+    has_many_rows_ = has_many_side_rows(record) || ledger_.fullness().is_notable();
     return record;
   } catch (const BadTerm&) {
     // The worker refuses this as it does any unknown format.
@@ -264,20 +264,27 @@ void ServerFront::advance(ProcessContext& context) {
   send_acks(context);
   release_handoff(context);
   send_replies(context);
-  if (const auto write = ledger_.take_write(wall_now(context)))
-    child_.runtime_.commit(
-        context, child_.strand_->child().supervisor, write->record, write->edits,
-        [this, began = context.time().now, bytes = static_cast<std::int64_t>(write->size)](
-            ProcessContext& own, const StoreResult& result) {
-          const Duration took = own.time().now - began;
-          write_time_ += (took - write_time_) / 4;
-          const auto open = static_cast<std::int64_t>(ledger_.open_calls());
-          written(own, result);
-          if (result)
-            emit(own, "save",
-                 {{"duration_us", in_microseconds(took)}, {"bytes", bytes}, {"open_calls", open}});
-        });
+  if (const auto write = ledger_.take_write(wall_now(context))) begin_write(context, *write);
   if (ledger_.is_settled()) settled(context);
+}
+
+void ServerFront::begin_write(ProcessContext& context, const ServerLedger::Write& write) {
+  const Term& supervisor = child_.strand_->child().supervisor;
+  const bool is_late =
+      ledger_.has_unsaved_rows() && child_.runtime_.is_candidate(context, supervisor);
+  const auto made = is_late ? UnsavedRows::Made::later : UnsavedRows::Made::yes;
+  child_.runtime_.commit(
+      context, supervisor, write.record, write.edits,
+      [this, made, began = context.time().now, bytes = static_cast<std::int64_t>(write.size)](
+          ProcessContext& own, const StoreResult& result) {
+        const Duration took = own.time().now - began;
+        write_time_ += (took - write_time_) / 4;
+        const auto open = static_cast<std::int64_t>(ledger_.open_calls());
+        written(own, result, made);
+        if (result)
+          emit(own, "save",
+               {{"duration_us", in_microseconds(took)}, {"bytes", bytes}, {"open_calls", open}});
+      });
 }
 
 void ServerFront::send_acks(ProcessContext& context) {
@@ -305,8 +312,9 @@ void ServerFront::send_replies(ProcessContext& context) {
   }
 }
 
-void ServerFront::written(ProcessContext& context, const StoreResult& result) {
-  if (const auto reason = ledger_.written(result)) {
+void ServerFront::written(ProcessContext& context, const StoreResult& result,
+                          UnsavedRows::Made made) {
+  if (const auto reason = ledger_.written(result, made)) {
     // No caller hears of a cast that is lost.
     const SupervisedChild& own = child_.strand_->child();
     if (result.is(StoreError::permanent))
@@ -338,6 +346,33 @@ void ServerFront::settled(ProcessContext& context) {
     child_.strand_->push_urgent(child_event::Abort{*reason});
   }
   child_.check_drained(context);
+}
+
+// ---- rows ------------------------------------------------------------------------------------
+
+void ServerFront::read_rows(ProcessContext& context, const child_action::ReadRows& asked) {
+  ledger_.show_unsaved(*asked.read);
+  continue_read(context, asked);
+}
+
+void ServerFront::continue_read(ProcessContext& context, const child_action::ReadRows& asked) {
+  const std::optional<RowsQuery> query = asked.read->next_query();
+  if (!query)
+    return child_.strand_->push(child_event::Succeeded{asked.request, asked.read->result()});
+
+  const auto answered = [this, asked, query](ProcessContext& own, const StoreResult& result) {
+    if (result) {
+      asked.read->take(*query, result.value());
+      continue_read(own, asked);
+    } else if (result.is(StoreError::permanent)) {
+      child_.strand_->push(child_event::Failed{asked.request, result.detail()});
+    } else {
+      // As after a failed write, the callers repeat their requests at the successor.
+      child_.strand_->push_urgent(
+          child_event::Abort{tuple(atom("shutdown"), tuple(atom("not_saved"), result.reason()))});
+    }
+  };
+  child_.runtime_.read_rows(context, child_.strand_->child().supervisor, query->term(), answered);
 }
 
 // ---- what the supervisor is told -------------------------------------------------------------

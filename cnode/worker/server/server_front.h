@@ -28,6 +28,7 @@ class ServerFront {
   void take_report(ProcessContext&, const child_action::ServerReport&);
   // Completes the record, and hands it to the child once everything is saved.
   void frozen(ProcessContext&, const child_action::ServerFrozen&);
+  void read_rows(ProcessContext&, const child_action::ReadRows&);
   void set_worker_traps_exits(bool traps) { worker_traps_exits_ = traps; }
   // Takes the requests out of the record, and returns what the worker is to load.
   Term load(const Term& record);
@@ -59,7 +60,9 @@ class ServerFront {
   void advance(ProcessContext&);
   void release_handoff(ProcessContext&);
   void send_replies(ProcessContext&);
-  void written(ProcessContext&, const StoreResult&);
+  void begin_write(ProcessContext&, const ServerLedger::Write&);
+  void written(ProcessContext&, const StoreResult&, UnsavedRows::Made);
+  void continue_read(ProcessContext&, const child_action::ReadRows&);
   void settled(ProcessContext&);
   Term passivation_reason(ProcessContext&);
   void await_erasure(ProcessContext&);

@@ -11,6 +11,8 @@
 #include "supervisorring/external_format.h"
 #include "supervisorring/stored_form.h"
 #include "worker/child/child_strand.h"
+#include "worker/rows/row_format.h"
+#include "worker/server/request_table.h"
 #include "worker/server/server_hints.h"
 
 namespace supervisorring {
@@ -89,7 +91,10 @@ Term ServerLayer::current_state(GenServer& worker) {
   return *std::move(state);
 }
 
-void ServerLayer::activate(GenServer& worker, const std::optional<Term>& record) {
+void ServerLayer::activate(GenServer& worker, const std::optional<Term>& record,
+                           const InitialRows& initial_rows) {
+  phase_ = Phase::loading;
+  staged_rows_.reset();
   if (record) {
     if (!server::is_record(*record))
       throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
@@ -103,11 +108,12 @@ void ServerLayer::activate(GenServer& worker, const std::optional<Term>& record)
     take_rows(*record);
     worker.load_state(has_version ? with_version(state, version) : state);
   }
-  run_activate(worker);
+  run_activate(worker, initial_rows);
 }
 
 void ServerLayer::take_rows(const Term& record) {
   load_messages(record);
+  own_row_bytes_ = RequestTable::own_row_bytes_in(record[5]);
   stored_ = record[5].find(server::kDeletedMark) != nullptr ? Stored::deletion : Stored::state;
 }
 
@@ -115,15 +121,21 @@ Term ServerLayer::comparable(const Term& term) {
   return server::is_record(term) ? tuple(term[2], term[3]) : version_and_state(term);
 }
 
-void ServerLayer::reactivate(GenServer& worker) {
+void ServerLayer::reactivate(GenServer& worker, const InitialRows& initial_rows) {
+  phase_ = Phase::loading;
   if (job_.deletes) unclaimed_ = atom("nil");
   // A change by activate() that was never saved is made again, together with its posts.
   else if (stored_ == Stored::state || !activation_has_changed_) worker.load_state(state_);
-  run_activate(worker);
+  run_activate(worker, initial_rows);
 }
 
-void ServerLayer::run_activate(GenServer& worker) {
+void ServerLayer::run_activate(GenServer& worker, const InitialRows& initial_rows) {
   const Term loaded = current_state(worker);
+  state_ = loaded;
+  phase_ = Phase::activating;
+  if (stored_ != Stored::state || job_.deletes)
+    for (const auto& [name, value] : initial_rows) stage_row(name, value);
+
   auto* const activated = dynamic_cast<Activated*>(&worker);
   if (activated != nullptr) activated->activate();
   state_ = activated != nullptr ? current_state(worker) : loaded;
@@ -136,6 +148,10 @@ void ServerLayer::finish_setup(GenServer& worker) {
 
 void ServerLayer::report_activation(const Term& loaded) {
   using enum server_report::Activation;
+  phase_ = Phase::active;
+  activation_awaits_step_ = staged_rows_ != nullptr;
+  if (activation_awaits_step_) state_ = loaded;
+
   const auto how = job_.deletes                           ? deleted
                    : detail::is_identical(state_, loaded) ? unchanged
                                                           : changed;
@@ -145,6 +161,7 @@ void ServerLayer::report_activation(const Term& loaded) {
   report_.emplace_back(server_report::Activated{how, snapshot_of(state_)});
   if (how != unchanged) activation_has_changed_ = how == changed;
   if (job_.deletes) stored_ = Stored::deletion;
+  if (job_.deletes) own_row_bytes_ = 0;
   if (job_.deletes && messages_) messages_->drop_own();
   if (messages_ && messages_->is_staged()) report_edits();
   hold_posts();
@@ -187,6 +204,8 @@ void ServerLayer::close_posts() {
   posts_ = Posts::refused;
   job_.activation_posts.clear();
   held_.clear();
+  staged_rows_.reset();
+  activation_awaits_step_ = false;
 }
 
 bool ServerLayer::post(const Term& operation) {
@@ -226,7 +245,7 @@ void ServerLayer::stage_held() {
 }
 
 void ServerLayer::report_held() {
-  if (held_.empty() || stored_ != Stored::state) return;
+  if (held_.empty() || stored_ != Stored::state || activation_awaits_step_) return;
   stage_held();
   if (messages_->is_staged()) report_edits();
 }
@@ -266,6 +285,27 @@ std::optional<ServerLayer::DueMessage> ServerLayer::serve_dispatcher(const Term&
     return {};
   }
   return DueMessage{job[0].is_atom("cast"), decode_whole(job[1].bytes()).value()};
+}
+
+// ---- the application's rows ------------------------------------------------------------------
+
+Term ServerLayer::version() const {
+  const Term* const version = version_in(state_);
+  return version != nullptr ? *version : integer(1);
+}
+
+void ServerLayer::stage_row(Bytes name, const std::optional<Term>& value) {
+  Term bytes = value ? binary(row_format::encode({version(), *value})) : Term();
+  auto staged = staged_rows_ ? staged_rows_ : std::make_shared<StagedRows>();
+  // It may throw, and then nothing is staged.
+  staged->stage(std::move(name), std::move(bytes));
+  staged_rows_ = std::move(staged);
+}
+
+void ServerLayer::report_own_rows(std::size_t total_bytes) {
+  own_row_bytes_ = total_bytes;
+  const auto staged = std::exchange(staged_rows_, nullptr);
+  report_.emplace_back(server_report::OwnRowsChanged{{staged, &staged->changes()}, total_bytes});
 }
 
 // ---- one message -----------------------------------------------------------------------------
@@ -310,9 +350,12 @@ Term ServerLayer::inner_call(const Term& target, Duration timeout, bool blocks) 
 
 void ServerLayer::step(GenServer& worker) {
   has_stepped_ = true;
+  // With a fresh snapshot, the record's version is never below that of a row.
+  if (staged_rows_) force_save();
   const bool only_read = job_.reads && !job_.may_change && !job_.must_save;
   Term state = only_read ? state_ : current_state(worker);
   for (const auto& [from, reply] : job_.replies) refuse_if_too_deep(reply);
+  const std::size_t row_bytes = staged_rows_ ? staged_rows_->total_after(own_row_bytes_) : 0;
   Term snapshot;
   if (std::exchange(job_.must_save, false) || !detail::is_identical(state, state_)) {
     snapshot = snapshot_of(state);
@@ -328,6 +371,8 @@ void ServerLayer::step(GenServer& worker) {
     state_ = std::move(state);
   }
   report_.emplace_back(server_report::Step{job_.from, snapshot, job_.inner_calls_kept_until});
+  if (staged_rows_) report_own_rows(row_bytes);
+  activation_awaits_step_ = false;
   if (messages_ && messages_->is_staged()) report_edits();
   if (std::exchange(activation_has_changed_, false) || !snapshot.is_nil()) stored_ = Stored::state;
   hold_posts();
@@ -344,8 +389,17 @@ void ServerLayer::report_replies() {
     report_.emplace_back(server_report::Answered{from, ok_answer(std::move(value))});
 }
 
+bool ServerLayer::ends_with_step() const {
+  if (job_.deletes) return false;
+  // The dispatcher's write may be the first one, which must not lack the rows of init().
+  if (job_.has_no_handler) return activation_awaits_step_ && stored_ == Stored::state;
+  // A step would save a change by activate(), and so bring a deleted server back.
+  return stored_ != Stored::deletion || stop_reason_ != tuple(atom("shutdown"), atom("passivated"));
+}
+
 bool ServerLayer::finish(GenServer& worker) {
   if (job_.has_no_handler) {
+    if (ends_with_step()) step(worker);
     job_ = {};
     return true;
   }
@@ -354,9 +408,7 @@ bool ServerLayer::finish(GenServer& worker) {
     if (stored_ == Stored::state) stage_held();
     return false;
   }
-  // A step would save a change by activate(), and so bring a deleted server back.
-  if (stored_ != Stored::deletion || stop_reason_ != tuple(atom("shutdown"), atom("passivated")))
-    step(worker);
+  if (ends_with_step()) step(worker);
   if (job_.began) {
     if (stop_reason_ && is_abnormal_stop(*stop_reason_)) throw GenServer::Exit{*stop_reason_};
     const Duration took = strand_.home().now() - *job_.began;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <list>
+#include <map>
 #include <memory>
 #include <optional>
 #include <unordered_map>
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "supervisorring/gen_server.h"
+#include "worker/rows/staged_rows.h"
 #include "worker/server/message_table.h"
 #include "worker/server/server_reports.h"
 
@@ -30,6 +32,10 @@ struct AfterSave {
   std::function<void()> run;
 };
 
+// The values that init() has put, by the names of their rows. As the state that init() leaves, they
+// count only if the server has no saved one.
+using InitialRows = std::map<Bytes, Term>;
+
 class ServerLayer {
  public:
   // The posts and effects are those of the first object's init().
@@ -41,9 +47,9 @@ class ServerLayer {
 
   // ---- activation. These call the worker, and may throw what it throws --------------------------
   // After init(), with the record if one was saved.
-  void activate(GenServer&, const std::optional<Term>& record);
+  void activate(GenServer&, const std::optional<Term>& record, const InitialRows&);
   // For the object that replaces one that has crashed or was deleted.
-  void reactivate(GenServer&);
+  void reactivate(GenServer&, const InitialRows&);
   // For a setup() that was still suspended at the activation.
   void finish_setup(GenServer&);
   // Takes all but the state of a later record, whose state the worker has already.
@@ -97,7 +103,10 @@ class ServerLayer {
   // ---- timers and messages ---------------------------------------------------------------------
   // The old object is about to terminate, and a new one to be made.
   void close_posts();
-  void open_posts() { posts_ = Posts::held; }
+  void open_posts() {
+    posts_ = Posts::held;
+    phase_ = Phase::in_init;
+  }
   bool may_post() const { return posts_ != Posts::refused; }
   // Takes an operation for the next step. Returns false if the backlog is full.
   bool post(const Term& operation);
@@ -108,6 +117,23 @@ class ServerLayer {
   bool blames_message() const { return is_delivery() && !messages_->has_dead_letters(); }
   // The successor takes the state for saved, so it needs what the activation has posted with it.
   void prepare_handoff();
+
+  // ---- the application's rows ------------------------------------------------------------------
+  // An object is active once its activation has been reported.
+  enum class Phase : std::uint8_t { in_init, loading, activating, active };
+  Phase phase() const { return phase_; }
+  Term version() const;  // of the state. REQUIRES: the object has loaded it.
+  void note_row_read() { has_read_rows_ = true; }
+  bool has_used_rows() const { return has_read_rows_ || staged_rows_; }
+  // Without a value, the row is deleted. REQUIRES: as for version()
+  void stage_row(Bytes name, const std::optional<Term>& value);
+  const std::shared_ptr<StagedRows>& staged_rows() const { return staged_rows_; }
+  // A successor would take the state of init() for saved, and drop the rows that belong to it.
+  bool needs_step_before_handoff() const {
+    return activation_awaits_step_ && stored_ == Stored::nothing;
+  }
+  // Tells whether finish() is going to take a step.
+  bool ends_with_step() const;
 
   // ---- effects ---------------------------------------------------------------------------------
   void after_save(std::function<void()> effect) { job_.effects.push_back({{}, std::move(effect)}); }
@@ -143,8 +169,9 @@ class ServerLayer {
   };
 
   Term current_state(GenServer&);
-  void run_activate(GenServer&);
+  void run_activate(GenServer&, const InitialRows&);
   void report_activation(const Term& loaded);
+  void report_own_rows(std::size_t total_bytes);
   void report_replies();
   MessageTable& messages(const Term& side_rows = {});
   void load_messages(const Term& record);
@@ -167,6 +194,13 @@ class ServerLayer {
   Stored stored_ = Stored::nothing;
   bool has_stepped_ = false;
   bool activation_has_changed_ = false;  // and no step has followed
+  // The activation has changed rows, which only a step can save. So nothing else that it has done
+  // is reported before that step, and a crash or a handoff makes it run again.
+  bool activation_awaits_step_ = false;
+  bool has_read_rows_ = false;
+  Phase phase_ = Phase::in_init;
+  std::size_t own_row_bytes_ = 0;
+  std::shared_ptr<StagedRows> staged_rows_;  // It is null unless the job has changed rows.
   // What the activation has posted waits for the first step at which the server has a saved state.
   std::vector<Term> held_;
   std::unique_ptr<MessageTable> messages_;  // null until it is needed

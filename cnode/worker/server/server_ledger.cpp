@@ -5,6 +5,7 @@
 
 #include "otp/util/overloaded.h"
 #include "supervisorring/external_format.h"
+#include "worker/rows/staged_rows.h"
 #include "worker/server/message_rows.h"
 #include "worker/server/message_table.h"
 #include "worker/server/request_digests.h"
@@ -23,16 +24,6 @@ std::vector<Term> elements_of(const Term& list) {
   return {list.elements().begin(), list.elements().end()};
 }
 
-Term with_row_edits(const Term& edits, const std::map<Bytes, Term>& more) {
-  if (more.empty()) return edits;
-  std::vector<Term> erased = elements_of(edits[0]), written = elements_of(edits[1]);
-  for (const auto& [name, row] : more) {
-    if (row.is_nil()) erased.push_back(binary(name));
-    else written.push_back(row);
-  }
-  return tuple(Term::list(std::move(erased)), Term::list(std::move(written)));
-}
-
 }  // namespace
 
 void ServerLedger::load(const Term& record) {
@@ -44,9 +35,9 @@ void ServerLedger::load(const Term& record) {
 Term ServerLedger::record(const Term& version, const Term& state, const Term& message_rows) const {
   std::vector<Term> rows = elements_of(requests_.side_rows());
   rows.insert(rows.end(), message_rows.elements().begin(), message_rows.elements().end());
-  return server::with_side_rows(
-      tuple(atom("$server"), integer(1), version, state, requests_.horizon(), requests_.to_term()),
-      Term::list(std::move(rows)));
+  return server::with_side_rows(tuple(atom("$server"), record_format(), version, state,
+                                      requests_.horizon(), requests_.to_term()),
+                                Term::list(std::move(rows)));
 }
 
 // ---- calls -----------------------------------------------------------------------------------
@@ -167,6 +158,7 @@ void ServerLedger::apply(const ServerEvent& event) {
       },
       [this](const report::RowsEdited& e) { edit(e.edits, e.has_rows); },
       [this](const report::RowsErased& e) { erase_later(e.edits, e.has_rows); },
+      [this](const report::OwnRowsChanged& e) { change_own_rows(*e.changes, e.total_bytes); },
       [this](const report::InnerCallsMade& e) { note_inner_calls(e.from, e.kept_until); },
       [this](const report::InnerReply& e) { inner_.add(e.receipt); },
       [this](const report::EffectsAdded& e) { add_effects(e.count); },
@@ -196,6 +188,8 @@ void ServerLedger::activated(Activation how, const Term& snapshot) {
   step(Term(), snapshot, {});
   requests_.set_deleted(true);
   is_blank_ = false;
+  if (requests_.own_row_bytes() > 0) unsaved_rows().delete_all();
+  requests_.set_own_row_bytes(0);
 }
 
 // Until its call is answered, a successor knows only that it has run.
@@ -223,6 +217,26 @@ void ServerLedger::edit(const Term& edits, bool has_rows) {
   if (is_blank_) requests_.set_deleted(false);
   unsaved_ = Unsaved::change;
   ++changes_;
+}
+
+void ServerLedger::change_own_rows(const RowChanges& changes, std::size_t total_bytes) {
+  unsaved_rows().add(changes);
+  requests_.set_own_row_bytes(total_bytes);
+}
+
+UnsavedRows& ServerLedger::unsaved_rows() {
+  if (!unsaved_rows_) unsaved_rows_ = std::make_unique<UnsavedRows>();
+  return *unsaved_rows_;
+}
+
+void ServerLedger::show_unsaved(RowRead& read) const {
+  if (requests_.own_row_bytes() == 0) read.ignore_older();
+  else if (unsaved_rows_) unsaved_rows_->show_to(read);
+}
+
+server::Fullness ServerLedger::fullness() const {
+  return requests_.fullness().or_fuller(
+      {"rows", 100 * requests_.own_row_bytes() / kMaxBytesOfRows});
 }
 
 void ServerLedger::erase_later(const Term& edits, bool has_rows) {
@@ -306,7 +320,7 @@ std::optional<ServerLedger::Write> ServerLedger::take_write(WallMs now) {
   const auto [tail, edits] = requests_.take_write(
       now, kMaxServerRecordBytes - std::min(kMaxServerRecordBytes, state.size()));
   const auto record =
-      std::make_shared<Bytes>(external_form(tuple(atom("$server"), integer(1), snapshot_[0])));
+      std::make_shared<Bytes>(external_form(tuple(atom("$server"), record_format(), snapshot_[0])));
   record->at(2) = 6;  // the tuple's arity
   record->reserve(record->size() + state.size() + tail.size());
   const std::size_t state_at = record->size();
@@ -320,13 +334,24 @@ std::optional<ServerLedger::Write> ServerLedger::take_write(WallMs now) {
   is_stored_ = true;
   effects_.writing = std::exchange(effects_.waiting, 0);
   writing_ = std::exchange(waiting_, {});
-  return sent_ = splicer_.save(Term::binary_view(*record, record),
-                               with_row_edits(edits, std::exchange(message_edits_, {})));
+  return sent_ = splicer_.save(Term::binary_view(*record, record), take_edits(edits));
+}
+
+Term ServerLedger::take_edits(const Term& of_requests) {
+  if (message_edits_.empty() && !unsaved_rows_) return of_requests;
+
+  std::vector<Term> erased = elements_of(of_requests[0]), put = elements_of(of_requests[1]);
+  for (const auto& [name, row] : std::exchange(message_edits_, {})) {
+    if (row.is_nil()) erased.push_back(binary(name));
+    else put.push_back(row);
+  }
+  if (unsaved_rows_) unsaved_rows_->begin_write(erased, put);
+  return tuple(Term::list(std::move(erased)), Term::list(std::move(put)));
 }
 
 // Callers repeat their requests at the successor, unless the store has refused this very record.
 // After a failure the write stays open, so no later reply leaves.
-std::optional<Term> ServerLedger::written(const StoreResult& result) {
+std::optional<Term> ServerLedger::written(const StoreResult& result, UnsavedRows::Made made) {
   // Only the store knows what fits, and a reply that does not must not fail its call.
   const auto smaller =
       result.is(StoreError::permanent) ? requests_.without_largest(sent_->edits) : std::nullopt;
@@ -352,6 +377,8 @@ std::optional<Term> ServerLedger::written(const StoreResult& result) {
     return tuple(atom("shutdown"), reason);
   }
   writing_.reset();
+  if (unsaved_rows_) unsaved_rows_->written(made);
+  if (unsaved_rows_ && unsaved_rows_->empty()) unsaved_rows_.reset();
   return std::nullopt;
 }
 

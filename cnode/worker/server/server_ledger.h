@@ -8,12 +8,14 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "cluster/member/store_result.h"
+#include "worker/rows/unsaved_rows.h"
 #include "worker/server/inner_replies.h"
 #include "worker/server/request_table.h"
 #include "worker/server/server_reports.h"
@@ -54,6 +56,8 @@ class ServerLedger {
   void step(const Term& from, const Term& snapshot, WallMs inner_calls_kept_until);
   // The message table has changed, with the last step or on its own. It causes a write in any case.
   void edit(const Term& edits, bool has_rows);
+  // The last step, which has a snapshot, has also changed the application's rows.
+  void change_own_rows(const RowChanges&, std::size_t total_bytes);
   // Delivered messages have left the table. That causes no write, but goes with the next one.
   void erase_later(const Term& edits, bool has_rows);
   // Causes that write, unless it has begun. The server calls this before it ends or moves, and
@@ -64,7 +68,7 @@ class ServerLedger {
   static constexpr Duration kErasuresWait = std::chrono::milliseconds(500);
   void answer(const Term& from, const Term& result);
   // Takes the store's answer. If it returns a reason, the server has to end.
-  std::optional<Term> written(const StoreResult&);
+  std::optional<Term> written(const StoreResult&, UnsavedRows::Made = UnsavedRows::Made::yes);
   // Closes the deferred calls that nobody waits for any more.
   void sweep(WallMs now);
 
@@ -74,6 +78,8 @@ class ServerLedger {
   std::uint64_t take_due_effects() { return std::exchange(effects_.due, 0); }
   std::optional<Write> take_write(WallMs now);
   std::vector<Reply> take_replies() { return std::exchange(released_, {}); }
+  // Gives the read the changes that the store may lack.
+  void show_unsaved(RowRead&) const;
   // Returns the message for a reply that has a key.
   Term served(const Reply&, const Term& self, WallMs now) const;
 
@@ -96,7 +102,8 @@ class ServerLedger {
   // It is marked as deleted only because it has written without having a state.
   bool is_blank() const { return is_blank_ && is_deleted(); }
   bool has_had_state() const { return (is_stored_ || unsaved_ == Unsaved::change) && !is_blank(); }
-  server::Fullness fullness() const { return requests_.fullness(); }
+  bool has_unsaved_rows() const { return unsaved_rows_ != nullptr; }
+  server::Fullness fullness() const;
   WallMs last_expiry() const { return requests_.last_expiry(); }
 
  private:
@@ -121,6 +128,9 @@ class ServerLedger {
   static Ack ack_of(const Term& request);
   Admission open(const Term& from, Call, WallMs now);
   void note_inner_calls(const Term& from, WallMs kept_until);
+  UnsavedRows& unsaved_rows();
+  Term record_format() const { return integer(requests_.own_row_bytes() > 0 ? 2 : 1); }
+  Term take_edits(const Term& of_requests);
   void add_effects(std::uint64_t count);
   void conclude(const Call&, const Term& result);
   void release(Reply);
@@ -136,6 +146,7 @@ class ServerLedger {
   Unsaved unsaved_ = Unsaved::nothing;
   bool has_message_rows_ = false, is_stored_ = false, is_blank_ = false;
   RowEdits message_edits_;
+  std::unique_ptr<UnsavedRows> unsaved_rows_;  // It is null while there are none.
   std::int64_t erasure_batch_ = 0;
   WallMs swept_at_{};
   std::unordered_map<Term, Call> open_;    // by From

@@ -5,9 +5,11 @@
 
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <variant>
 
+#include "worker/rows/row_query.h"
 #include "worker/server/server_protocol.h"
 
 namespace supervisorring {
@@ -56,6 +58,11 @@ struct RowsErased {
   bool has_rows;
   server::Fullness fullness = {};
 };
+// The last step has changed the application's rows, which now have so many bytes.
+struct OwnRowsChanged {
+  std::shared_ptr<const RowChanges> changes;
+  std::size_t total_bytes;
+};
 // A handler has crashed after calling other servers, so there is no Step that says so.
 struct InnerCallsMade {
   Term from;
@@ -93,10 +100,10 @@ struct StopAsked {
 // A crash ends the child at once, so this is the last chance to report its load.
 struct Ending {};
 
-using Any =
-    std::variant<Activated, Step, Answered, DispatcherAnswered, FailIfOpen, FailDeferred,
-                 RowsEdited, RowsErased, InnerCallsMade, InnerReply, EffectsAdded, CastBegun,
-                 CastDone, HandlerSuspended, SlowRequest, Crashed, PostHeld, StopAsked, Ending>;
+using Any = std::variant<Activated, Step, Answered, DispatcherAnswered, FailIfOpen, FailDeferred,
+                         RowsEdited, RowsErased, OwnRowsChanged, InnerCallsMade, InnerReply,
+                         EffectsAdded, CastBegun, CastDone, HandlerSuspended, SlowRequest, Crashed,
+                         PostHeld, StopAsked, Ending>;
 
 }  // namespace server_report
 

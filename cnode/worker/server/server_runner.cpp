@@ -1,5 +1,9 @@
 #include "worker/server/server_runner.h"
 
+#include <algorithm>
+#include <stdexcept>
+#include <utility>
+
 #include "otp/term/reason_text.h"
 #include "supervisorring/actor_base.h"
 #include "worker/child/child_strand.h"
@@ -14,6 +18,7 @@ std::string server_name(const SupervisedChild& child) {
 // ---- activation ------------------------------------------------------------------------------
 
 void ServerRunner::before_init() {
+  initial_rows_.reset();
   if (layer_) layer_->open_posts();
 }
 
@@ -23,7 +28,7 @@ void ServerRunner::first_init_done() {
 }
 
 void ServerRunner::activate(const std::optional<Term>& record) {
-  layer_->activate(*strand_.object(), record);
+  layer_->activate(*strand_.object(), record, take_initial_rows());
   report();
 }
 
@@ -35,8 +40,14 @@ void ServerRunner::finish_setup() {
 bool ServerRunner::confirm_start(const Term& record) {
   // Its steps have built on the side rows of the earlier record too.
   if (layer_->has_stepped()) return false;
+  // The old instance may have changed rows, and left the state as it was.
+  if (layer_->has_used_rows()) return false;
   layer_->take_rows(record);
   return true;
+}
+
+void ServerRunner::before_freeze() {
+  if (layer_->needs_step_before_handoff()) finish_job();
 }
 
 ChildAction ServerRunner::freeze(PauseStep step) {
@@ -109,6 +120,9 @@ void ServerRunner::checkpoint(std::optional<child_action::Reply> reply) {
 
 void ServerRunner::save_now(RequestId request) {
   if (!layer_) return PlainRunner::shared().save_now(request);
+  // Only the first init() can have asked for that, and this write stands for it.
+  strand_.wanted_checkpoint().reset();
+  if (reads_replaced_rows([this, request] { save_now(request); })) return;
   layer_->force_save();
   layer_->step(*strand_.object());
   strand_.act(child_action::ServerReport{.events = layer_->take_report(), .request = request});
@@ -117,7 +131,9 @@ void ServerRunner::save_now(RequestId request) {
 void ServerRunner::finish_job() {
   // A server that has given up has no object, and waits for its front to end it.
   if (strand_.object() == nullptr) return;
-  if (strand_.is_suspended()) return report_suspension();
+  if (strand_.has_suspended_handler()) return report_suspension();
+  // The job is finished after the last answer.
+  if (awaits_rows() || (layer_->ends_with_step() && reads_replaced_rows([] {}))) return;
   bool goes_on = true;
   const auto crash =
       try_callback("save_state", [&] { goes_on = layer_->finish(*strand_.object()); });
@@ -128,7 +144,7 @@ void ServerRunner::finish_job() {
 
 void ServerRunner::report() {
   strand_.act(child_action::ServerReport{layer_->take_report(), is_idle()});
-  if (strand_.is_suspended()) report_suspension();
+  if (strand_.has_suspended_handler()) report_suspension();
 }
 
 void ServerRunner::report_suspension() {
@@ -173,6 +189,80 @@ void ServerRunner::run_effects(std::uint64_t count) {
   report();
 }
 
+// ---- rows ------------------------------------------------------------------------------------
+
+void ServerRunner::change_row(Bytes name, const std::optional<Term>& value) {
+  const ServerLayer::Phase phase = layer_ ? layer_->phase() : ServerLayer::Phase::in_init;
+  // The upgraded state is not saved at once, and would not be saved together with these rows.
+  if (phase == ServerLayer::Phase::loading)
+    throw std::logic_error("rows cannot be changed while the state is loaded: use activate()");
+  if (phase != ServerLayer::Phase::in_init) return layer_->stage_row(std::move(name), value);
+
+  if (!initial_rows_) initial_rows_ = std::make_unique<InitialRows>();
+  if (value) initial_rows_->insert_or_assign(std::move(name), *value);
+  else initial_rows_->erase(name);
+}
+
+InitialRows ServerRunner::take_initial_rows() {
+  const auto taken = std::move(initial_rows_);
+  return taken ? std::move(*taken) : InitialRows();
+}
+
+void ServerRunner::read_rows(RowsQuery query, std::function<void(const Term& rows)> then) {
+  // The front has to hear of the activation first. This event waits until the child runs.
+  if (!layer_ || layer_->phase() != ServerLayer::Phase::active) {
+    auto later = [this, query = std::move(query), then = std::move(then)](const Answer&) {
+      read_rows(query, then);
+    };
+    return strand_.when_done(as_row_read(std::move(later)))({});
+  }
+
+  layer_->note_row_read();
+  RowRead read(std::move(query));
+  if (const auto& staged = layer_->staged_rows()) read.lay_under(staged->changes());
+  ask_for_rows(std::move(read), [then = std::move(then)](const Answer& answer) {
+    if (!answer.ok) throw GenServer::Exit{tuple(atom("not_saved"), answer.value)};
+    then(answer.value);
+  });
+}
+
+// Returns false, and does not call `then`, if a step needs no read.
+bool ServerRunner::reads_replaced_rows(std::function<void()> then) {
+  const std::shared_ptr<StagedRows>& staged = layer_->staged_rows();
+  const std::optional<RowsQuery> query = staged ? staged->missing_read() : std::nullopt;
+  if (!query) return false;
+
+  // A refusal is thrown by the step, so that it also undoes a handler that has returned a stop.
+  ask_for_rows(RowRead(*query), [staged, query, then = std::move(then)](const Answer& answer) {
+    if (answer.ok) staged->take_replaced(*query, answer.value);
+    else staged->refuse(answer.value);
+    then();
+  });
+  return true;
+}
+
+void ServerRunner::ask_for_rows(RowRead read, GenServer::Continuation then) {
+  const RequestId request = strand_.await(as_row_read(std::move(then)));
+  strand_.act(child_action::ReadRows{std::make_shared<RowRead>(std::move(read)), request});
+}
+
+// REQUIRES: the result becomes the continuation of the strand's next request.
+GenServer::Continuation ServerRunner::as_row_read(GenServer::Continuation then) {
+  row_reads_.push_back(strand_.next_request());
+  return [this, request = row_reads_.back(), then = std::move(then)](const Answer& answer) {
+    std::erase(row_reads_, request);
+    then(answer);
+  };
+}
+
+bool ServerRunner::brings_rows(const ChildEvent& event) const {
+  const auto is_read = [this](const auto* answer) {
+    return answer != nullptr && std::ranges::count(row_reads_, answer->request) > 0;
+  };
+  return is_read(std::get_if<child_event::Succeeded>(&event)) ||
+         is_read(std::get_if<child_event::Failed>(&event));
+}
+
 // ---- crashes ---------------------------------------------------------------------------------
 
 bool ServerRunner::survive(const Term& reason) {
@@ -199,6 +289,7 @@ void ServerRunner::discard_object(const Term& reason) {
   strand_.streams().cancel(reason);
   if (const auto failure = strand_.terminate_object(reason)) log_crash(*failure, atom("terminate"));
   strand_.awaited().forget_requests();
+  row_reads_.clear();
   if (layer_->has_effects()) layer_->keep_for_effects(strand_.take_object());
   strand_.destroy_object();
   strand_.reset_process();
@@ -211,12 +302,13 @@ void ServerRunner::replace_object(const Term& reason) {
     if (const auto* stop = std::get_if<GenServer::Stop>(&result))
       throw GenServer::Exit{stop->reason};
     if (std::holds_alternative<GenServer::Ignore>(result)) throw GenServer::Exit{atom("normal")};
-    layer_->reactivate(*strand_.object());
+    layer_->reactivate(*strand_.object(), take_initial_rows());
   });
   if (!failure) return;
   log_crash(*failure, atom("activation"));
   layer_->count_crash(*failure);
   strand_.awaited().forget_requests();
+  row_reads_.clear();
   strand_.destroy_object();
   layer_->give_up(*failure);
 }
@@ -236,7 +328,7 @@ void ServerRunner::log_crash(const Term& reason, const Term& message) {
 }
 
 void ServerRunner::log_lost_requests() {
-  if (const std::size_t count = strand_.open_requests(); count > 0)
+  if (const std::size_t count = strand_.open_requests() - row_reads_.size(); count > 0)
     strand_.log(LogLevel::warning, server_name(strand_.child()) +
                                        " loses its running tasks: nothing awaits the results of " +
                                        std::to_string(count) + " any more");

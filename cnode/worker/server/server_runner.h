@@ -41,6 +41,8 @@ class ServerRunner final : public ChildRunner {
   void begin_continuation() override;
   void merge(const Term& record) override;
   void handler_stops(Term reason) override { layer_->handler_stops(std::move(reason)); }
+  bool awaits_rows() const override { return !row_reads_.empty(); }
+  bool brings_rows(const ChildEvent&) const override;
   void finish_job() override;
   bool survive(const Term& reason) override;
   // In the first init(), these three do what they do for a plain child.
@@ -49,6 +51,7 @@ class ServerRunner final : public ChildRunner {
   void save_now(RequestId) override;
   bool is_idle() const override;
   bool is_stopping() const override { return layer_ && layer_->is_stopping(); }
+  void before_freeze() override;
   ChildAction freeze(PauseStep) override;
   ChildEvent stop_event(const Term& reason) const override {
     return child_event::StopWhenSaved{reason};
@@ -61,9 +64,13 @@ class ServerRunner final : public ChildRunner {
   // ---- for the object's code ----
   void note_handler(bool only_reads, bool is_coroutine);
   bool may_post() const { return layer_ ? layer_->may_post() : first_init_ != nullptr; }
-  // Returns false if the backlog is full. REQUIRES of both: may_post()
+  // Returns false if the backlog is full. REQUIRES of all four: may_post()
   bool post(const Term& operation);
   void after_save(std::function<void()> effect);
+  // Without a value, the row is deleted.
+  void change_row(Bytes name, const std::optional<Term>& value);
+  // `then` gets the result of a RowRead. If the store refuses it, the handler crashes instead.
+  void read_rows(RowsQuery, std::function<void(const Term& rows)> then);
 
  private:
   // The first init() leaves these for the layer.
@@ -72,6 +79,10 @@ class ServerRunner final : public ChildRunner {
     std::list<AfterSave> effects;
   };
 
+  GenServer::Continuation as_row_read(GenServer::Continuation);
+  void ask_for_rows(RowRead, GenServer::Continuation then);
+  bool reads_replaced_rows(std::function<void()> then);
+  InitialRows take_initial_rows();
   void recover(const Term& reason);
   void replace_object(const Term& reason);
   void report();
@@ -82,6 +93,8 @@ class ServerRunner final : public ChildRunner {
   ChildStrand& strand_;
   std::optional<ServerLayer> layer_;
   std::unique_ptr<FirstInit> first_init_ = std::make_unique<FirstInit>();  // until it has ended
+  std::unique_ptr<InitialRows> initial_rows_;  // It is null unless init() has put any.
+  std::vector<RequestId> row_reads_;           // the open ones
 };
 
 }  // namespace supervisorring

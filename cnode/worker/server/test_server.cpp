@@ -1,9 +1,11 @@
 #include "worker/server/test_server.h"
 
 #include <algorithm>
+#include <stdexcept>
 #include <utility>
 
 #include "supervisorring/external_format.h"
+#include "worker/rows/row_format.h"
 
 namespace supervisorring {
 namespace {
@@ -21,7 +23,21 @@ void ask_as_dispatcher(ChildStrand& strand, const MessageRow& row, const Term& o
 
 std::optional<Term> TestServer::restore(const AsServer& options) {
   saved_ = options.saved;
+  if (!saved_ && !options.rows.empty())
+    throw std::invalid_argument("AsServer: a server with rows needs a saved state");
   if (!saved_) return {};
+
+  std::size_t row_bytes = 0;
+  RowChanges rows;
+  for (const SavedRow& row : options.rows) {
+    const Result<std::string> name = row_format::name_of({atom(row.collection), row.key});
+    if (!name) throw std::invalid_argument("AsServer: " + name.error());
+    rows[*name] = binary(row_format::encode({integer(options.version), row.value}));
+  }
+  for (const auto& [name, bytes] : rows) row_bytes += size_of_row(name, bytes);
+  own_rows_ = MemoryRows(std::move(rows));
+  ledger_.change_own_rows({}, row_bytes);
+
   const Term record = ledger_.record(integer(options.version), *saved_);
   ledger_.load(record);
   return record;
@@ -42,6 +58,8 @@ bool TestServer::perform(ChildStrand& strand, const ChildAction& action) {
   const auto* const cast = std::get_if<child_action::Cast>(&action);
   if (const auto* report = std::get_if<child_action::ServerReport>(&action))
     apply_report(strand, *report);
+  else if (const auto* read = std::get_if<child_action::ReadRows>(&action))
+    read_rows(strand, *read);
   else if (const auto* trap = std::get_if<child_action::TrapExits>(&action))
     traps_exits_ = trap->traps;
   else if (send != nullptr && send->to == strand.pid()) deliver(strand, send->message);
@@ -67,6 +85,23 @@ void TestServer::apply_report(ChildStrand& strand, const child_action::ServerRep
   }
 }
 
+void TestServer::read_rows(ChildStrand& strand, const child_action::ReadRows& asked) const {
+  ledger_.show_unsaved(*asked.read);
+  while (const auto query = asked.read->next_query())
+    asked.read->take(*query, own_rows_.read(*query));
+  strand.push(child_event::Succeeded{asked.request, asked.read->result()});
+}
+
+std::vector<SavedRow> TestServer::saved_rows() const {
+  std::vector<SavedRow> rows;
+  for (const auto& [name, bytes] : own_rows_.all()) {
+    const row_format::RowKey key = row_format::key_in(name).value();
+    rows.push_back({std::string(key.collection.atom_name()), key.key,
+                    row_format::decode(bytes.bytes()).value().value});
+  }
+  return rows;
+}
+
 void TestServer::postpone(ChildStrand& strand, const Term& row_id, std::int64_t delay_ms) {
   const WallMs due{static_cast<std::int64_t>(wall_time(strand)) +
                    std::max<std::int64_t>(delay_ms, 1)};
@@ -81,6 +116,7 @@ void TestServer::store(ChildStrand& strand, const ServerLedger::Write& write) {
   // This store returns no head, so it gets no splice.
   const Term& record = write.record.is_tagged("base", 2) ? write.record[1] : write.record;
   if (!ledger_.is_deleted()) saved_ = decode_whole(record.bytes()).value()[3];
+  own_rows_.write(write.edits);
   for (const Term& name : write.edits[0].elements()) {
     timers_.erase(Bytes(name.bytes()));
     fired_.erase(Bytes(name.bytes()));

@@ -9,6 +9,7 @@
 
 #include "supervisorring/testing.h"
 #include "worker/child/child_strand.h"
+#include "worker/rows/memory_rows.h"
 #include "worker/server/message_rows.h"
 #include "worker/server/server_ledger.h"
 
@@ -31,6 +32,7 @@ class TestServer {
   void retry_timers() { timers_.merge(std::exchange(fired_, {})); }
 
   const std::optional<Term>& saved() const { return saved_; }
+  std::vector<SavedRow> saved_rows() const;
   std::vector<ServerLedger::Reply> take_replies();
   std::vector<TestWorkerBase::Message> take_told() { return std::exchange(told_, {}); }
 
@@ -39,11 +41,13 @@ class TestServer {
 
   void apply_report(ChildStrand&, const child_action::ServerReport&);
   void store(ChildStrand&, const ServerLedger::Write&);
+  void read_rows(ChildStrand&, const child_action::ReadRows&) const;
   void postpone(ChildStrand&, const Term& row_id, std::int64_t delay_ms);
   Rows::const_iterator first_timer() const;
 
   ServerLedger ledger_;
   std::optional<Term> saved_;
+  MemoryRows own_rows_;
   Rows timers_, fired_;
   std::vector<TestWorkerBase::Message> told_;
   bool traps_exits_ = false;

@@ -15,7 +15,7 @@ struct ScriptedCount {
 };
 SR_STATE(ScriptedCount, 1, count);
 
-class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
+class Scripted : public Actor<Scripted, ScriptedCount>, public Activated, public UpgradesRows {
  public:
   Task<> setup(Term id) {
     id_ = std::move(id);
@@ -26,6 +26,9 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
   void activate() override {
     if (id_[1].is_atom("counts_activations")) ++state.count;
     run_script("activate");
+  }
+  Term upgrade_row(std::int64_t version, std::string_view, const Term& old) override {
+    return tuple(atom("upgraded"), integer(version), old);
   }
   CallReaction handle_call(const Term& request, const From& from) override;
 
@@ -43,6 +46,12 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
     co_return state.count;
   }
 
+  Task<std::vector<Term>> rows(std::vector<Term> operations) {
+    std::vector<Term> results;
+    for (const Term& operation : operations) results.push_back(co_await use_rows(operation));
+    co_return results;
+  }
+
  private:
   static constexpr std::chrono::milliseconds kPoll{5};
 
@@ -54,6 +63,35 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
     try {
       co_await call_child(id[0].atom_name(), id, "run", steps).within(std::chrono::seconds(20));
     } catch (const RequestFailed& failure) { throw Exit{failure.reason()}; }
+  }
+
+  Task<Term> use_rows(Term operation) {
+    if (!operation.is_tagged("get", 3) && !operation.is_tagged("range", 3)) {
+      change_rows(operation);
+      co_return atom("ok");
+    }
+    const std::string collection(operation[1].atom_name());
+    if (operation.is_tagged("get", 3))
+      co_return (co_await durable::get_row(collection, operation[2])).value_or(atom("none"));
+    co_return as_term(co_await durable::rows(collection, range_of(operation[2])));
+  }
+
+  void change_rows(const Term& operation) {
+    if (operation.is_tagged("put", 4))
+      durable::put_row(operation[1].atom_name(), operation[2], operation[3]);
+    if (operation.is_tagged("delete", 3))
+      durable::delete_row(operation[1].atom_name(), operation[2]);
+    if (operation.is_atom("crash")) carry_out(atom("raise"));
+    if (operation.is_atom("delete_self")) carry_out(atom("delete"));
+  }
+
+  static durable::RowRange range_of(const Term& options) {
+    durable::RowRange range;
+    if (const Term* const key = options.find("after")) range = range.after(*key);
+    if (const Term* const key = options.find("before")) range = range.before(*key);
+    if (const Term* const count = options.find("first")) range = range.first(count->to_int64());
+    if (const Term* const count = options.find("last")) range = range.last(count->to_int64());
+    return range;
   }
 
   void run_script(const char* callback) {
@@ -98,6 +136,7 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
       carry_out(tuple(atom("tell"), step[1],
                       list({tuple(atom("add"), integer(1)), tuple(step[0], id_)})));
     if (step.is_atom("kill_node")) std::abort();
+    if (step.is_tagged("row", 2)) change_rows(step[1]);
     if (step.is_tagged("cancel", 2)) durable::cancel(step[1]);
     if (step.is_tagged("after_save", 3))
       durable::after_save([this, step] { process().send(step[1], step[2]); });
@@ -113,7 +152,7 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
   Term id_;
   From deferred_;
 };
-SR_HANDLERS(Scripted, run, large);
+SR_HANDLERS(Scripted, run, large, rows);
 
 GenServer::CallReaction Scripted::handle_call(const Term& request, const From& from) {
   if (request.is_tagged("stop", 2)) return Stop{request[1], integer(++state.count)};

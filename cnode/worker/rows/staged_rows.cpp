@@ -1,0 +1,80 @@
+#include "worker/rows/staged_rows.h"
+
+#include <algorithm>
+#include <stdexcept>
+#include <string>
+#include <utility>
+
+#include "supervisorring/gen_server.h"
+
+namespace supervisorring {
+namespace {
+
+// It is the limit of a state.
+constexpr std::size_t kMaxBytesOfRow = 1U << 20;
+// The write of one step must not hold up those of other servers for long.
+constexpr std::size_t kMaxStagedBytes = 8U << 20;
+// It bounds the number of rows, on which the time of a backup or restore depends.
+constexpr std::size_t kLeastSizeOfRow = 256;
+
+[[noreturn]] void refuse_rows(const std::string& why) {
+  throw GenServer::Exit{tuple(atom("not_saved"), binary(why))};
+}
+
+}  // namespace
+
+std::size_t size_of_row(BytesView name, const Term& bytes) {
+  return std::max(kLeastSizeOfRow, name.size() + (bytes.is_nil() ? 0 : bytes.bytes().size()));
+}
+
+void StagedRows::stage(Bytes name, Term bytes) {
+  if (!bytes.is_nil() && bytes.bytes().size() > kMaxBytesOfRow)
+    refuse_rows("the row has " + std::to_string(bytes.bytes().size()) +
+                " bytes, and the limit is 1 MiB");
+
+  const auto earlier = changes_.find(name);
+  const std::size_t dropped = earlier == changes_.end() ? 0 : size_of_row(name, earlier->second);
+  const std::size_t staged = bytes_ - dropped + size_of_row(name, bytes);
+  if (staged > kMaxStagedBytes) refuse_rows("the callback changes more than 8 MiB of rows");
+
+  bytes_ = staged;
+  if (!bytes.is_nil()) has_put_ = true;
+  changes_.insert_or_assign(std::move(name), std::move(bytes));
+}
+
+std::optional<RowsQuery> StagedRows::missing_read() const {
+  if (refusal_) return std::nullopt;
+  const bool needs_consent = has_put_ && !may_put_;
+  RowsQuery query{needs_consent ? RowsQuery::Kind::replace : RowsQuery::Kind::names};
+  for (const auto& [name, bytes] : changes_)
+    if (!replaced_.contains(name)) query.names.push_back(name);
+
+  if (query.names.empty() && !needs_consent) return std::nullopt;
+  return query;
+}
+
+void StagedRows::take_replaced(const RowsQuery& asked, const Term& rows) {
+  if (asked.kind == RowsQuery::Kind::replace) may_put_ = true;
+  for (const Bytes& name : asked.names) replaced_[name] = 0;
+  for (const Term& row : rows.elements()) {
+    const BytesView name = row[0].bytes();
+    replaced_[Bytes(name)] = size_of_row(name, row[1]);
+  }
+}
+
+std::size_t StagedRows::total_after(std::size_t before) const {
+  if (refusal_) throw GenServer::Exit{tuple(atom("not_saved"), *refusal_)};
+  if (missing_read()) throw std::logic_error("save_state() must not change rows");
+
+  std::size_t total = before;
+  for (const auto& [name, bytes] : changes_)
+    if (!bytes.is_nil()) total += size_of_row(name, bytes);
+  for (const auto& [name, size] : replaced_) total -= std::min(total, size);
+
+  // A server that is beyond the limit can still shrink.
+  if (total > kMaxBytesOfRows && total > before)
+    refuse_rows("the rows would have " + std::to_string(total) + " bytes, and the limit is 48 MiB");
+  return total;
+}
+
+}  // namespace supervisorring

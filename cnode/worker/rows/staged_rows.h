@@ -1,0 +1,44 @@
+// StagedRows: what the running handler of a server has put and deleted. A crash drops it, and a
+// step passes it on to the ledger.
+//
+// The record has the size of all rows, which is limited. So before the step, the server has to read
+// the rows that these changes replace. A broken limit throws GenServer::Exit{not_saved, Text}.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <optional>
+
+#include "worker/rows/row_query.h"
+
+namespace supervisorring {
+
+// The store sends all side rows of a server in one message (storage/interface/types.h).
+inline constexpr std::size_t kMaxBytesOfRows = 48U << 20;
+
+// Returns what a row, or its deletion, counts against the limits.
+std::size_t size_of_row(BytesView name, const Term& bytes);
+
+class StagedRows {
+ public:
+  // `bytes` is a binary, or [] to delete the row.
+  void stage(Bytes name, Term bytes);
+  const RowChanges& changes() const { return changes_; }
+
+  // Returns the read that total_after() still needs, if any.
+  std::optional<RowsQuery> missing_read() const;
+  // Takes the result of that RowRead, or the text with which the store has refused it.
+  void take_replaced(const RowsQuery& asked, const Term& rows);
+  void refuse(const Term& text) { refusal_ = text; }
+  // Returns the size of all rows with these changes, given that without them.
+  std::size_t total_after(std::size_t before) const;
+
+ private:
+  RowChanges changes_;
+  std::size_t bytes_ = 0;                  // of `changes_`
+  std::map<Bytes, std::size_t> replaced_;  // the sizes by name, with 0 for a new row
+  bool has_put_ = false, may_put_ = false;
+  std::optional<Term> refusal_;
+};
+
+}  // namespace supervisorring

@@ -43,6 +43,11 @@ add_test(NAME ringsim_late_passivation COMMAND ringsim --class deploys --seed 74
 add_test(NAME ringsim_bank COMMAND ringsim --class bank --seed 4 --steps 16)
 add_test(NAME ringsim_bank_paused COMMAND ringsim --class bank --seed 10)
 add_test(NAME ringsim_bank_slice COMMAND ringsim --class bank --seed 1 --seeds 3)
+# A candidate whose setup read rows was refused if the holder had written meanwhile.
+add_test(NAME ringsim_rows_of_a_candidate COMMAND ringsim
+  --class bank --seed 9200 --beams 0 --trace)
+set_tests_properties(ringsim_rows_of_a_candidate PROPERTIES
+  FAIL_REGULAR_EXPRESSION "instance ended: shutdown: not_saved: superseded")
 add_test(NAME ringsim_durable COMMAND ringsim --class durable --seed 1 --seeds 30)
 add_test(NAME ringsim_lasting COMMAND ringsim --class lasting --seed 1 --seeds 20)
 # The reads of a member begin to fail while another one checks its file.

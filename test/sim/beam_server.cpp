@@ -3,6 +3,8 @@
 
 #include "beam_child.h"
 #include "otp/term/answer.h"
+#include "worker/rows/row_format.h"
+#include "worker/rows/staged_rows.h"
 #include "worker/server/message_table.h"
 #include "worker/server/server_ledger.h"
 #include "worker/server/wall_time.h"
@@ -27,13 +29,43 @@ class BeamServer : public BeamChild {
         const Term record = decode_whole(result[1][0].bytes()).value();
         state_.load(record[3]);
         ledger_.load(server::with_side_rows(record, result[1][1]));
+        row_bytes_ = RequestTable::own_row_bytes_in(record[5]);
         if (MessageTable::has_any(result[1][1])) messages(own, result[1][1]);
       }
-      ledger_.activated(ServerLedger::Activation::unchanged, snapshot());
-      used_at_ = own.time().now + server::kFirstRequest;
-      await_idleness(own);
-      finish_init(own);
+      if (row_bytes_ > 0) check_last_row(own);
+      else activate(own);
     });
+  }
+
+  void activate(ProcessContext& context) {
+    ledger_.activated(ServerLedger::Activation::unchanged, snapshot());
+    used_at_ = context.time().now + server::kFirstRequest;
+    await_idleness(context);
+    finish_init(context);
+  }
+
+  void check_last_row(ProcessContext& context) {
+    const Bytes prefix = row_format::prefix_of(atom(kJournalRows)).value();
+    const RowsQuery last{RowsQuery::Kind::last, {}, 1, prefix, prefix + '\xff'};
+    ask_store(context, "read_rows", {last.term()}, [this](ProcessContext& own, const Term& result) {
+      if (!result.is_tagged("ok", 2)) return stop(own, result[1]);
+      std::vector<JournalRow> found;
+      for (const Term& row : result[1].elements())
+        found.push_back({row_format::key_in(row[0].bytes()).value().key.to_int64(),
+                         row_format::decode(row[2].bytes()).value().value});
+      state_.check_last_row(found);
+      activate(own);
+    });
+  }
+
+  // A journal only grows, so no row is replaced.
+  void put_rows() {
+    for (const auto& [position, entry] : state_.take_new_rows()) {
+      const Bytes name = row_format::name_of({atom(kJournalRows), integer(position)}).value();
+      const Term bytes = binary(row_format::encode({integer(1), entry}));
+      row_bytes_ += size_of_row(name, bytes);
+      ledger_.change_own_rows({{name, bytes}}, row_bytes_);
+    }
   }
 
   // Handlers take no time here, so all messages that wait share the next write.
@@ -61,6 +93,7 @@ class BeamServer : public BeamChild {
     const Term& request = server::has_id(call) ? call[5] : call;
     const Term reply = state_.handle(request);
     ledger_.step(from, CounterState::is_increment(request) ? snapshot() : Term(), {});
+    put_rows();
     for (const Term& post : state_.posts_for(request)) {
       const WallMs now = wall(context);
       if (post[0].is_atom("tell"))
@@ -84,12 +117,14 @@ class BeamServer : public BeamChild {
     if (writes && home_.bank == Bank::without_receipts) job = request[3];
     if (job.is_atom("delete")) {
       state_.load(Term());
+      row_bytes_ = 0;
       messages_->drop_own();
       ledger_.activated(ServerLedger::Activation::deleted, snapshot());
     } else if (!job.is_nil()) {
       used_at_ = context.time().now;
       state_.receive(decode_whole(job[1].bytes()).value());
       ledger_.step(from, snapshot(), {});
+      put_rows();
     }
     if (writes) {
       ledger_.edit(messages_->commit(), !messages_->empty());
@@ -128,6 +163,7 @@ class BeamServer : public BeamChild {
   ServerLedger ledger_;
   std::optional<MessageTable> messages_;
   std::optional<Term> stop_reason_;
+  std::size_t row_bytes_ = 0;
   Instant used_at_;
 };
 

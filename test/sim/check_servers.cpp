@@ -1,6 +1,7 @@
 #include "check_servers.h"
 
 #include "check_bank.h"
+#include "check_rows.h"
 #include "describe.h"
 
 namespace supervisorring::sim {
@@ -74,6 +75,18 @@ std::optional<std::string> find_wrong_voucher(const Term& till, const Ledger& le
   return std::nullopt;
 }
 
+std::optional<std::string> find_wrong_rows(SimCluster& cluster, const Journals& journals) {
+  for (const auto& [id, journal] : journals) {
+    // Most imported servers are never called.
+    if (is_plain_server(id) || rows_of_journal(journal.elements()).empty()) continue;
+    const Term read = cluster.rpc(cluster.running().front(), "store",
+                                  {tuple(atom("read_with_rows"), atom("counters"), atom(id))});
+    if (!read.is_tagged("ok", 2)) return "the rows of " + id + " cannot be read: " + to_text(read);
+    if (const auto wrong = check_rows(journal, read[1])) return id + " " + *wrong;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 std::optional<std::string> check_servers(SimCluster& cluster, const Ledger& ledger, Bank bank) {
@@ -93,6 +106,8 @@ std::optional<std::string> check_servers(SimCluster& cluster, const Ledger& ledg
   if (auto wrong = find_miscount(journals, ledger, bank)) return wrong;
   if (bank == Bank::none) return std::nullopt;
   if (auto wrong = check_bank(journals)) return wrong;
+  if (cluster.options().has_rows)
+    if (auto wrong = find_wrong_rows(cluster, journals)) return wrong;
   return find_wrong_voucher(journals.at(kTill), ledger);
 }
 

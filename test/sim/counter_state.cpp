@@ -4,6 +4,7 @@
 #include <random>
 #include <span>
 #include <unordered_set>
+#include <utility>
 
 #include "describe.h"
 #include "worker/server/splicer.h"
@@ -27,6 +28,13 @@ Term padding_for(const Term& id, std::int64_t count) {
 }
 
 }  // namespace
+
+std::vector<JournalRow> rows_of_journal(std::span<const Term> journal, std::size_t skipped) {
+  std::vector<JournalRow> rows;
+  for (std::size_t i = skipped; i < journal.size(); ++i)
+    if (!journal[i].is_binary()) rows.push_back({static_cast<std::int64_t>(i + 1), journal[i]});
+  return rows;
+}
 
 bool CounterState::is_increment(const Term& request) {
   return request.is_atom("increment") || request.is_tagged("increment", 2);
@@ -77,6 +85,17 @@ void CounterState::undo_increment() {
   if (home_->journals) journal_.pop_back();
 }
 
+std::vector<JournalRow> CounterState::take_new_rows() {
+  if (!has_rows()) return {};
+  return rows_of_journal(journal_, std::exchange(in_rows_, journal_.size()));
+}
+
+void CounterState::check_last_row(const std::vector<JournalRow>& found) {
+  const auto loaded = std::span(journal_).first(loaded_);
+  if (found != rows_of_journal(loaded, std::max<std::size_t>(loaded_, 1) - 1))
+    receive(atom("wrong_last_row"));
+}
+
 Term CounterState::save() const {
   const bool is_large =
       home_->has_large_states && count_ > 0 && (is_heavy(id_) || id_.atom_name().back() % 3 == 0);
@@ -97,6 +116,7 @@ void CounterState::load(const Term& state) {
   if (!home_->journals) return void(count_ = state.to_int64());
   journal_.assign(state.elements().begin(), state.elements().end());
   count_ = std::ssize(journal_);
+  loaded_ = in_rows_ = journal_.size();
   trace("loads");
 }
 

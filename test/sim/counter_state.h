@@ -6,6 +6,9 @@
 // In a bank, each increment also pays another counter by a saved message, sets a timer of its own,
 // and replaces the timer `latest`. What arrives is added to the journal.
 //
+// An account of a bank with rows also puts each entry into a row. Once after each activation it
+// reads the last row, and adds an entry that the checker reports if that is not the last entry.
+//
 // A large counter also saves a padding that follows from its count, so that its saves are splices.
 #pragma once
 
@@ -15,6 +18,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -54,6 +58,7 @@ struct CounterHome {
   std::shared_ptr<Executions> executions;
   std::function<void(const std::string& line)> trace;  // empty: none
   bool has_large_states = false;  // for a third of the ids. REQUIRES: `journals`
+  bool has_rows = false;          // REQUIRES: `bank`
 };
 
 // The reason with which init fails while CounterHome::starts_fail is set.
@@ -64,6 +69,16 @@ inline Term server_record(const Term& state, const RequestTable& requests) {
   return tuple(atom("$server"), integer(1), integer(1), state, requests.horizon(),
                requests.to_term());
 }
+
+inline constexpr const char* kJournalRows = "journal";
+struct JournalRow {
+  std::int64_t position;  // from 1
+  Term entry;
+
+  bool operator==(const JournalRow&) const = default;
+};
+// Returns the rows of the entries behind the first `skipped`. An imported entry has none.
+std::vector<JournalRow> rows_of_journal(std::span<const Term> journal, std::size_t skipped = 0);
 
 class CounterState {
  public:
@@ -85,6 +100,12 @@ class CounterState {
   // REQUIRES: the last request was an increment.
   void undo_increment();
 
+  bool has_rows() const { return home_->has_rows && !is_plain_server(id_.atom_name()); }
+  // Returns the rows that the journal has gained since the last call, or since it was loaded.
+  std::vector<JournalRow> take_new_rows();
+  // Takes what a read of the last row has found. REQUIRES: it began before the first new row.
+  void check_last_row(const std::vector<JournalRow>& found);
+
   Term save() const;
   void load(const Term& state);
   void merge(const Term& state);
@@ -97,6 +118,7 @@ class CounterState {
   Term id_;
   std::int64_t count_ = 0;
   std::vector<Term> journal_;
+  std::size_t loaded_ = 0, in_rows_ = 0;  // how many of its entries
 };
 
 }  // namespace supervisorring::sim

@@ -238,6 +238,7 @@ ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
   scenario.lasting = kind == "lasting";
   scenario.disk_faults = kind == "durable" || scenario.lasting;
   if (scenario.disk_faults) scenario.bank = Bank::sound;
+  scenario.has_rows = kind == "bank" || (kind == "durable" && seed % 2 == 0);
   scenario.mixed = kind == "mixed";
   scenario.clock_faults = scenario.bank == Bank::sound && seed % 2 == 1;
   scenario.servers =

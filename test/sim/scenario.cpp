@@ -50,6 +50,7 @@ SimClusterOptions cluster_options(const ScenarioOptions& life) {
   if (life.servers) {
     options.children = 0;
     options.bank = life.bank;
+    options.has_rows = life.has_rows;
     options.has_large_states = options.journals;
     options.passivate_after = life.passivate_after;
     options.cluster_size = static_cast<std::size_t>(life.cluster_size);

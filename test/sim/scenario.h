@@ -13,8 +13,9 @@
 //             wiped while networks and disks fail; every answered call must count exactly once
 //   deploys   the same under quorum, with new names for all new members and no operator
 //   mixed     servers under quorum, where all C nodes die at once and the BEAMs have to go on
+//   bank      servers that pay each other by saved messages, and keep their journals in rows too
 //   durable   the bank under quorum, where each disk fails in its own way, all members stop or lose
-//             power, and they return in any order
+//             power, and they return in any order. It has rows for even seeds
 //   lasting   the same bank, where links and disks stay broken for minutes, and a quorum has to
 //             serve meanwhile
 //
@@ -66,6 +67,7 @@ struct ScenarioOptions {
   bool parted = false;
   bool servers = false;
   Bank bank = Bank::none;     // REQUIRES: `servers`
+  bool has_rows = false;      // REQUIRES: `bank`
   bool clock_faults = false;  // REQUIRES: `bank`
   bool deploys = false;       // REQUIRES: `servers`
   bool mixed = false;        // REQUIRES: `servers`, and `beams` is more than half of `cluster_size`

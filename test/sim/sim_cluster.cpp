@@ -31,6 +31,8 @@ class Counter : public GenServer {
     id_ = std::string(argument.atom_name());
     home_->copies->insert(id_);
     state_ = CounterState(home_, argument);
+    // This read is a part of the start, so the candidate of a handoff makes it too.
+    if (id_.back() % 2 == 0) check_last_row();
     return ok();
   }
   CallReaction handle_call(const Term& request, const From& from) override {
@@ -47,13 +49,15 @@ class Counter : public GenServer {
       return noreply();
     }
     for (const Term& each : state_.posts_for(request)) post(each);
-    if (home_->saves && CounterState::is_increment(request))
-      return reply(state_.handle(request)).after_checkpoint();
-    return reply(state_.handle(request));
+    const Term count = state_.handle(request);
+    put_rows();
+    if (home_->saves && CounterState::is_increment(request)) return reply(count).after_checkpoint();
+    return reply(count);
   }
   Reaction handle_cast(const Term& request) override {
     if (request.is_atom("crash") || (request.is_tuple() && !state_.receive(request)))
       throw Exit{atom("crashed")};
+    put_rows();
     return noreply();
   }
   Reaction handle_info(const Term& message) override {
@@ -71,6 +75,19 @@ class Counter : public GenServer {
     if (what[4] != integer(0)) when.every = std::chrono::milliseconds(what[4].to_int64());
     durable::schedule(what[1], when, what[2]);
   }
+  void put_rows() {
+    check_last_row();
+    for (const auto& [position, entry] : state_.take_new_rows())
+      durable::put_row(kJournalRows, position, entry);
+  }
+  void check_last_row() {
+    if (!state_.has_rows() || std::exchange(has_read_rows_, true)) return;
+    durable::rows(kJournalRows, durable::RowRange().last(1), [this](const auto& rows) {
+      std::vector<JournalRow> found;
+      for (const auto& [key, value] : rows) found.push_back({key.to_int64(), value});
+      state_.check_last_row(found);
+    });
+  }
   std::optional<Term> save_state() override { return state_.save(); }
   void load_state(const Term& state) override { state_.load(state); }
   void conflict(const Term& other_state) override { state_.merge(other_state); }
@@ -78,6 +95,7 @@ class Counter : public GenServer {
   const std::shared_ptr<const CounterHome> home_;
   CounterState state_;
   std::string id_;
+  bool has_read_rows_ = false;
 };
 
 constexpr const char* kSpare = "spare";
@@ -225,6 +243,7 @@ SimCluster::Member& SimCluster::add_member(const std::string& name) {
   *member->counters = {name,          options_.saves, options_.journals, false,
                        options_.bank, member->copies, executions_,       {}};
   member->counters->has_large_states = options_.has_large_states;
+  member->counters->has_rows = options_.has_rows;
   if (options_.trace)
     member->counters->trace = [this](const std::string& line) {
       options_.trace(stamp(net_.time().now) + " " + line);

@@ -52,6 +52,7 @@ struct SimClusterOptions {
   std::optional<std::chrono::milliseconds> passivate_after = {};
   std::size_t cluster_size = 0;
   Bank bank = Bank::none;
+  bool has_rows = false;  // REQUIRES: `bank`
   // The file `views` is written in the background, and members watch their disks. REQUIRES:
   // `states_on_disk`.
   bool has_files = false;
@@ -103,6 +104,7 @@ class SimCluster {
   void crash(const std::string& name);                       // as by SIGKILL
   void leave(const std::string& name, bool forget = false);  // as by SIGTERM
   bool runs(const std::string& name) const { return members_.contains(name); }
+  const SimClusterOptions& options() const { return options_; }
   std::vector<std::string> running() const;
   bool is_legacy(const std::string& name) const {
     return !members_.at(name)->composition && !is_beam(name);

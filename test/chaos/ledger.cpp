@@ -17,9 +17,11 @@
 #define CHAOS_HAS_ACTORS
 #endif
 #if __has_include("supervisorring/durable.h")
-#include "bank.h"
 #include "pulse.h"
-#define CHAOS_HAS_BANK
+#define CHAOS_HAS_PULSES
+#endif
+#ifndef CHAOS_WITHOUT_ROWS
+#include "bank.h"
 #endif
 
 using namespace supervisorring;
@@ -183,8 +185,10 @@ SUPERVISORRING_WORKERS(registry) {
 #ifdef CHAOS_HAS_ACTORS
   registry.add<chaos::Account>("Elixir.Chaos.Account");
 #endif
-#ifdef CHAOS_HAS_BANK
+#ifndef CHAOS_WITHOUT_ROWS
   registry.add<chaos::BankAccount>("Elixir.Chaos.Bank");
+#endif
+#ifdef CHAOS_HAS_PULSES
   registry.add<chaos::Pulse>("Elixir.Chaos.Pulse");
 #endif
 }

@@ -20,6 +20,22 @@ defmodule Chaos.TransfersTest do
     for till <- [[9], [7, 7]], do: assert([{5, _}] = findings([@sound], till, [7]))
   end
 
-  defp findings(accounts, till \\ [], witness \\ []),
-    do: Transfers.findings(accounts ++ [%{credited: till}, %{credited: witness}])
+  test "a journal that does not match the balance is reported" do
+    [first, second | rest] = with_journal(@sound).journal
+    longer = [first, second | rest] ++ [{7, 1}]
+
+    for journal <- [[second | rest], [first, {2, -2} | rest], longer] do
+      assert [{5, "The journal" <> _}] = findings([Map.put(@sound, :journal, journal)])
+    end
+  end
+
+  defp findings(accounts, till \\ [], witness \\ []) do
+    audited = accounts ++ [%{paid: [], credited: till}, %{paid: [], credited: witness}]
+    Transfers.findings(Enum.map(audited, &with_journal/1))
+  end
+
+  defp with_journal(account) do
+    amounts = Enum.map(account.paid, &(-&1)) ++ account.credited
+    Map.put_new(account, :journal, Enum.with_index(amounts, &{&2 + 1, &1}))
+  end
 end

@@ -1,8 +1,9 @@
 defmodule Chaos.Check.Transfers do
   @moduledoc """
   Checks the bank: each payment is credited once and in order, so the total is conserved, and each
-  timer counts once. That also holds in a restored backup, and under `quorum` when the last writes
-  are lost. Under `keep_all`, a split brain or such a loss excuses everything.
+  timer counts once. Each account's journal matches its balance, entry by entry. That also holds in
+  a restored backup, and under `quorum` when the last writes are lost. Under `keep_all`, a split
+  brain or such a loss excuses everything.
   """
   import Chaos.History
   alias Chaos.{Bank, Round}
@@ -30,12 +31,22 @@ defmodule Chaos.Check.Transfers do
       {Enum.group_by(paid, &Bank.parties/1) == Enum.group_by(credited, &Bank.parties/1), 5,
        "A saved message was lost, repeated or overtaken."},
       {Enum.sort(paid) == Enum.sort(fired), 5, "A saved timer did not count once."},
+      {Enum.all?([till | accounts], &matches_journal?/1), 5,
+       "The journal of an account does not match its balance."},
       {Enum.uniq(witness.credited) -- till.credited == [], 5,
        "A message was lost with its sender."},
       {till.credited == Enum.uniq(till.credited), 5, "A message of a removed server was repeated."}
     ]
 
     for {false, rule, text} <- checks, do: {rule, text}
+  end
+
+  defp matches_journal?(account) do
+    {numbers, amounts} = Enum.unzip(account.journal)
+    {debits, credits} = Enum.split_with(amounts, &(&1 < 0))
+
+    numbers == Enum.to_list(1..length(numbers)//1) and credits == account.credited and
+      Enum.map(debits, &abs/1) == account.paid
   end
 
   # The witness may remember a payment that was lost as a whole.

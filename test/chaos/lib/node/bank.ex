@@ -3,6 +3,9 @@ defmodule Chaos.Bank do
   An account that pays others by saved messages, and sets a timer for each payment. A payment is a
   unique value, which also names its payer and its payee. `bank.h` is the twin on C nodes.
 
+  Each account also keeps a journal in rows, with the amount by which each payment has changed its
+  balance. The rows themselves give the next number, so one that is lost or stale leaves a trace.
+
   A voucher is an account that pays the till once, and is then removed from outside. The witness
   notes each such payment that was acknowledged.
 
@@ -94,12 +97,26 @@ defmodule Chaos.Bank do
   def handle_call({:pay, payee, value}, _from, account) do
     Server.tell(Bank, payee, {:credit, value})
     Server.schedule(value, {:fire, value}, after: rem(value, 4000))
+    book(-value)
     {:reply, :ok, add(account, :paid, value)}
   end
 
-  def handle_call(:read, _from, account), do: {:reply, account, account}
-  def handle_cast({:credit, value}, account), do: {:noreply, add(account, :credited, value)}
+  def handle_call(:read, _from, account),
+    do: {:reply, Map.put(account, :journal, Server.rows(:journal)), account}
+
+  def handle_cast({:credit, value}, account) do
+    book(value)
+    {:noreply, add(account, :credited, value)}
+  end
+
   def handle_info({:fire, value}, account), do: {:noreply, add(account, :fired, value)}
+
+  defp book(amount) do
+    case Server.rows(:journal, last: 1) do
+      [] -> Server.put_row(:journal, 1, amount)
+      [{last, _amount}] -> Server.put_row(:journal, last + 1, amount)
+    end
+  end
 
   defp add(account, key, value), do: Map.update!(account, key, &(&1 ++ [value]))
 end

@@ -140,11 +140,7 @@ void Restore::choose_id(const std::unordered_set<Term>& in_file) {
 std::size_t Restore::import_records(const std::function<bool(const Term&)>& takes) {
   std::size_t position = 0, skipped = 0;
   const auto send = [&](std::vector<Term> records) {
-    if (records.empty()) return;
-    const Term answer = store_.ask(
-        tuple(atom("import"), Term::list(std::move(records)), Term::boolean(overwrites())));
-    if (answer.is_tagged("ok", 2))
-      skipped += static_cast<std::size_t>(answer[1].as_int64().value_or(0));
+    if (!records.empty()) skipped += store_.import(Term::list(std::move(records)), overwrites());
   };
   BackupReader reader = readable(BackupReader::open(file_));
   while (const auto records = readable(reader.next())) {

@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "cluster/views/view.h"
+#include "storage/interface/backup_record.h"
 
 namespace supervisorring {
 namespace {
@@ -39,6 +40,15 @@ Term StoreClient::complete(const Term& request) {
   if (answer.is_tagged("wait", 2))
     throw admin::Refusal{ExitStatus::no_answer, std::string(answer[1].bytes())};
   return answer;
+}
+
+// The node gives up first, so that no import takes effect after the command has ended.
+std::size_t StoreClient::import(const Term& records, bool overwrites) {
+  const auto timeout = std::chrono::ceil<std::chrono::milliseconds>(kLargeImportTimeout);
+  const Term answer =
+      ask(tuple(atom("import"), records, Term::boolean(overwrites)), patience() + timeout);
+  if (!answer.is_tagged("ok", 2)) return 0;
+  return static_cast<std::size_t>(answer[1].as_int64().value_or(0));
 }
 
 bool StoreClient::knows(const Term& request) {

@@ -30,6 +30,8 @@ class StoreClient {
     return std::max<std::chrono::milliseconds>(std::chrono::seconds(30), options_.timeout);
   }
 
+  // Returns the number of records that the cluster has skipped.
+  std::size_t import(const Term& records, bool overwrites);
   // Sends the request, and tells whether the node knows it.
   bool knows(const Term& request);
   bool is_of_0_4();

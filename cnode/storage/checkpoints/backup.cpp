@@ -173,6 +173,10 @@ void Backup::import(ProcessContext& context, std::span<const BackupRecord> recor
     std::optional<StoreResult> failure = {};
   };
   const auto progress = std::make_shared<Progress>(Progress{records.size() + 1});
+  // The other records of the page wait behind a large one.
+  const Instant until =
+      context.time().now +
+      (std::ranges::any_of(records, is_large) ? kLargeImportTimeout : Duration::zero());
   const auto written = [progress, then = std::move(then)](ProcessContext& in,
                                                           const StoreResult& result) {
     auto& [open, skipped, failure] = *progress;
@@ -182,7 +186,8 @@ void Backup::import(ProcessContext& context, std::span<const BackupRecord> recor
   };
   for (const BackupRecord& record : records) {
     const auto& [supervisor, id] = record.child;
-    if (record.kind != BackupRecord::Kind::spec) import_state(context, record, overwrite, written);
+    if (record.kind != BackupRecord::Kind::spec)
+      import_state(context, record, overwrite, until, written);
     else if (lists_.keeps(supervisor, id)) written(context, StoreResult(atom("skipped")));
     else lists_.write(context, supervisor, id, *decode_whole(*record.value.bytes), written);
   }
@@ -191,8 +196,14 @@ void Backup::import(ProcessContext& context, std::span<const BackupRecord> recor
 
 // The floor voids what the holder writes at the same time.
 void Backup::import_state(ProcessContext& context, const BackupRecord& state, Overwrite overwrite,
-                          Answer then) {
+                          Instant until, Answer then) {
   const store::Key key = state.key();
+  // A version without a value stays, since that is what makes the holder stale.
+  const auto value =
+      state.kind == BackupRecord::Kind::state ? std::optional(state.value) : std::nullopt;
+  // The function is copied several times, and the rows may be many.
+  const auto rows = std::make_shared<std::vector<store::SideRow>>(state.side_rows);
+
   const auto write = [=, this](ProcessContext& in, const Answer& answer) {
     const View* const view = views_.view();
     if (!view) return answer(in, StoreError::no_quorum);
@@ -204,19 +215,37 @@ void Backup::import_state(ProcessContext& context, const BackupRecord& state, Ov
     if (overwrite == Overwrite::yes)
       epoch = std::max(
           epoch, next(std::max(highest_epoch(record->versions), epoch_of_writes(view->number))));
-    // A version without a value stays, since that is what makes the holder stale.
-    const auto value =
-        state.kind == BackupRecord::Kind::state ? std::optional(state.value) : std::nullopt;
     const auto dot = records_.write_for_holder(
         in, {.key = key,
              .state = {{epoch, next_number(record->versions, epoch), value}},
              .floor = overwrite == Overwrite::yes ? epoch : Epoch::none,
-             .edits = {.put = state.side_rows}});
+             .edits = {.put = std::move(*rows)}});
     if (!dot) return answer(in, StoreResult::permanent(describe_key(key) + ": " + dot.error()));
-    records_.await(in, dot->sequence, answer);
+    await_import(in, *dot, until, answer);
   };
   queue_.when_readable(context, key.name, ReadQueue::Barrier::yes, kStoreTimeout, std::move(then),
                        write);
+}
+
+// A write that has timed out is still being replicated. In another view, a claim may have voided
+// it.
+void Backup::await_import(ProcessContext& context, const store::Dot& dot, Instant until,
+                          const Answer& then) {
+  const auto view_number = [this] {
+    return views_.view() ? views_.view()->number : ViewNumber::none;
+  };
+  const auto goes_on = [=, this, number = view_number()](ProcessContext& in) {
+    return in.time().now < until && views_.is_active() && view_number() == number &&
+           replica().next_dot().writer == dot.writer;
+  };
+  records_.await(context, dot.sequence, [=, this](ProcessContext& in, const StoreResult& result) {
+    if (result || !goes_on(in)) return then(in, result);
+    // Without the barrier, the new wait would share the timeout that is being answered.
+    records_.after_barrier(in, [=, this](ProcessContext& later, const StoreResult&) {
+      if (goes_on(later)) await_import(later, dot, until, then);
+      else then(later, result);
+    });
+  });
 }
 
 }  // namespace supervisorring

@@ -46,7 +46,9 @@ class Backup {
   StoreResult export_specs(Export&);
   StoreResult finish_page(Export&);
   StoreResult abandon(const Export&, StoreResult why);
-  void import_state(ProcessContext&, const BackupRecord&, Overwrite, Answer);
+  void import_state(ProcessContext&, const BackupRecord&, Overwrite, Instant until, Answer);
+  // Waits for the store's timeout, and again if that has passed before `until`.
+  void await_import(ProcessContext&, const store::Dot&, Instant until, const Answer&);
 
   const RingView& ring_;
   CurrentView& views_;

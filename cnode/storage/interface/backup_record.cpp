@@ -48,6 +48,14 @@ bool is_encoded_spec(const std::string& bytes) {
 
 }  // namespace
 
+bool is_large(const BackupRecord& record) {
+  // Either store imports so much in about a tenth of a second.
+  constexpr std::size_t kFewRows = 5'000, kFewBytes = 4 << 20;
+  std::size_t bytes = 0;
+  for (const store::SideRow& row : record.side_rows) bytes += row.size();
+  return record.side_rows.size() > kFewRows || bytes > kFewBytes;
+}
+
 Term to_term(const BackupRecord& record) {
   const auto& [supervisor, id] = record.child;
   const Term bytes = Term::binary_view(*record.value.bytes, record.value.bytes);

@@ -35,6 +35,10 @@ struct BackupRecord {
   store::Key key() const { return {stored_name(child), stored_part(part)}; }
 };
 
+// The side rows of a large record may take longer to import than an ordinary write is given.
+bool is_large(const BackupRecord&);
+inline constexpr Duration kLargeImportTimeout = std::chrono::minutes(2);
+
 // Returns it in the current version.
 Term to_term(const BackupRecord&);
 // Reads any version, and verifies the checksum.

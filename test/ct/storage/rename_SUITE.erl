@@ -45,9 +45,10 @@ states_keep_their_versions_timers_and_replies(Config) ->
     {0, _} = ringnode(Config, ["resume"]),
     await(fun() -> get(Config, sales, ada) end, 2501).
 
+%% So many rows are imported as a large record.
 rows_move_with_their_versions(Config) ->
     supervise(Config, [{name, chats}, {on_demand, fun_server}]),
-    Lines = lists:seq(1, 3000),
+    Lines = lists:seq(1, 6000),
     Write = fun(_) -> [ok = supervisorring_server:put_row(line, N, N) || N <- Lines], 0 end,
     0 = on(Config, fun() -> supervisorring:call(chats, 1, Write, 30000) end),
     unsupervise(Config, chats),
@@ -64,6 +65,8 @@ rows_move_with_their_versions(Config) ->
         Cents
     end,
     0 = on(Config, fun() -> supervisorring:call(rooms, 1, Change, 30000) end),
+    {0, Text} = ringnode(Config, ["restore", File, "rooms"]),
+    ?assert(has(Text, "restored 0 records, and skipped 1"), Text),
     ?assertMatch([{0, 7}, {2, 200} | _], rows(Config, rooms, 1)),
     {0, _} = ringnode(Config, ["restore", "--overwrite", File, "rooms"]),
     ?assertEqual([{N, 100 * N} || N <- Lines], rows(Config, rooms, 1)).

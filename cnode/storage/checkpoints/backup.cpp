@@ -221,29 +221,34 @@ void Backup::import_state(ProcessContext& context, const BackupRecord& state, Ov
              .floor = overwrite == Overwrite::yes ? epoch : Epoch::none,
              .edits = {.put = std::move(*rows)}});
     if (!dot) return answer(in, StoreResult::permanent(describe_key(key) + ": " + dot.error()));
-    await_import(in, *dot, until, answer);
+
+    // A claim in a new view may have voided a write that has taken long.
+    const auto verify = [=, this](ProcessContext& later, const StoreResult& result) {
+      const store::RecordPtr now = replica().find(key);
+      const bool is_void = now->floor > epoch || now->find(*dot) == nullptr;
+      answer(later, result && is_void ? StoreError::not_replicated : result);
+    };
+    records_.await(in, dot->sequence, [=, this](ProcessContext& later, const StoreResult& result) {
+      if (result) answer(later, result);
+      else await_import(later, *dot, until, verify);
+    });
   };
   queue_.when_readable(context, key.name, ReadQueue::Barrier::yes, kStoreTimeout, std::move(then),
                        write);
 }
 
-// A write that has timed out is still being replicated. In another view, a claim may have voided
-// it.
+// A write that has timed out is still being replicated. The barrier after its commit brings the
+// claims of a view that has begun meanwhile.
 void Backup::await_import(ProcessContext& context, const store::Dot& dot, Instant until,
                           const Answer& then) {
-  const auto view_number = [this] {
-    return views_.view() ? views_.view()->number : ViewNumber::none;
-  };
-  const auto goes_on = [=, this, number = view_number()](ProcessContext& in) {
-    return in.time().now < until && views_.is_active() && view_number() == number &&
-           replica().next_dot().writer == dot.writer;
-  };
-  records_.await(context, dot.sequence, [=, this](ProcessContext& in, const StoreResult& result) {
-    if (result || !goes_on(in)) return then(in, result);
-    // Without the barrier, the new wait would share the timeout that is being answered.
-    records_.after_barrier(in, [=, this](ProcessContext& later, const StoreResult&) {
-      if (goes_on(later)) await_import(later, dot, until, then);
-      else then(later, result);
+  if (context.time().now >= until || replica().next_dot().writer != dot.writer)
+    return then(context, StoreError::not_replicated);
+
+  const bool is_committed = dot.sequence <= replica().outbox().committed();
+  records_.after_barrier(context, [=, this](ProcessContext& in, const StoreResult& passed) {
+    if (passed && is_committed) return then(in, passed);
+    records_.await(in, dot.sequence, [=, this](ProcessContext& later, const StoreResult&) {
+      await_import(later, dot, until, then);
     });
   });
 }

@@ -47,7 +47,7 @@ class Backup {
   StoreResult finish_page(Export&);
   StoreResult abandon(const Export&, StoreResult why);
   void import_state(ProcessContext&, const BackupRecord&, Overwrite, Instant until, Answer);
-  // Waits for the store's timeout, and again if that has passed before `until`.
+  // Goes on waiting for a write that has exceeded the store's timeout.
   void await_import(ProcessContext&, const store::Dot&, Instant until, const Answer&);
 
   const RingView& ring_;

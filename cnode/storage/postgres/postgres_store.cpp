@@ -766,7 +766,7 @@ void PostgresStore::submit_for_backup(ProcessContext& context, postgres::Session
                                       postgres::Request request, Answer then) {
   if (const auto& outage = session_.outage())
     return then(context, StoreResult::permanent("PostgreSQL is not available: " + outage->why));
-  request.timeout = 4 * postgres::kWriteTimeout;
+  if (!request.timeout) request.timeout = 4 * postgres::kWriteTimeout;
   request.answer = std::move(then);
   request.subject = "backup";
   request.is_repeatable = false;  // A late import would overwrite what was saved since.
@@ -842,7 +842,11 @@ void PostgresStore::import(ProcessContext& context, std::span<const BackupRecord
       if (!postgres::is_imported(outcome.results.first(end))) ++skipped;
     return StoreResult::ok(Term::unsigned_integer(skipped));
   };
-  submit_for_backup(context, session_, std::move(request), std::move(then));
+
+  // On the member's own connection, a long transaction would delay its saves and cost its lease.
+  const bool is_long = std::ranges::any_of(records, is_large);
+  if (is_long) request.timeout = kLargeImportTimeout;
+  submit_for_backup(context, is_long ? scans_ : session_, std::move(request), std::move(then));
 }
 
 void PostgresStore::import_new_states(ProcessContext& context,

@@ -237,6 +237,14 @@ sql::Transaction remove(const std::string& name, Takeover takeover, ClaimId sinc
 
 sql::Transaction import_state(const store::Key& key, std::string label, const store::Value& state,
                               Overwrite overwrite, std::span<const store::SideRow> rows) {
+  // The connection would give up a server that is silent during one long statement.
+  constexpr std::size_t kRowsOfStatement = 2'000;
+  const auto take_rows = [&rows] {
+    const auto taken = rows.first(std::min(rows.size(), std::size_t{kRowsOfStatement}));
+    rows = rows.subspan(taken.size());
+    return taken;
+  };
+
   sql::Transaction statements{prepare_import(key.name, std::move(label), overwrite)};
   if (overwrite == Overwrite::yes)
     statements.push_back({kEraseSideRows, {sql::bytea(key.name), sql::bytea(key.part)}});
@@ -244,7 +252,10 @@ sql::Transaction import_state(const store::Key& key, std::string label, const st
       {kImportState,
        {sql::bytea(key.name), sql::bytea(key.part), sql::bytea(*state.bytes),
         sql::bytea(sealed(key, state.checksum)), sql::boolean(overwrite == Overwrite::yes)}},
-      key, rows));
+      key, take_rows()));
+  while (!rows.empty())
+    statements.push_back(with_columns(
+        {kImportMoreRows, {sql::bytea(key.name), sql::bytea(key.part)}}, key, take_rows()));
   return statements;
 }
 

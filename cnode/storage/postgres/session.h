@@ -34,7 +34,8 @@ inline MemberId draw_member_id(ProcessContext& context) {
   return MemberId{static_cast<std::int64_t>(context.random() >> 2)};
 }
 
-// All but the first only read. They have no lease, and are open only while they are used.
+// All but the first have no lease, and are open only while they are used. They only read, except
+// that `scans` also imports large records.
 enum class Purpose : std::uint8_t {
   member,
   scans,

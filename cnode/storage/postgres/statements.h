@@ -298,7 +298,17 @@ inline constexpr const char* kImportState = R"(
   update children set holder = null, claim = nextval('next_claim'), hop = 0
   where key = $2 and exists (select from written) returning )" SUPERVISORRING_NOTIFY;
 
-// These two do the same for arrays of states that have no side rows and overwrite nothing. The
+// Adds the side rows $4 to $7, and returns a row, if kImportState has written in this transaction.
+inline constexpr const char* kImportMoreRows = R"(
+  with written as materialized (
+    select from states where key = $2 and part = $3 and xmin = pg_current_xact_id()::xid),
+  beside as (
+    insert into side_rows
+    select $2, $3, name, ('x' || encode(due, 'hex'))::bit(64)::bigint, bytes, checksum
+    from written, unnest($4, $5, $6, $7) r (name, due, bytes, checksum))
+  select from written)";
+
+// These two import arrays of states that have no side rows and overwrite nothing. The
 // first takes keys and names, and the second keys, parts, states and checksums. That one returns
 // each key that it has written, and whether it has fenced. A child that was never claimed needs no
 // fence.

@@ -16,7 +16,8 @@ all() ->
      {group, embedded}, {group, postgres}].
 
 groups() ->
-    Cases = [states_are_saved_as_their_module_saves_them, existing_states_stay_unless_overwritten],
+    Cases = [states_are_saved_as_their_module_saves_them, existing_states_stay_unless_overwritten,
+             the_first_format_opens],
     [{embedded, Cases}, {postgres, Cases}].
 
 init_per_group(Group, Config) -> both_stores_kit:init_per_group(Group, Config).
@@ -98,6 +99,11 @@ existing_states_stay_unless_overwritten(Config) ->
     ?assert(has(Refusal, "would remove the data of all others"), Refusal),
     {0, _} = ringnode(Config, ["restore", "--exact", File, "offers"]),
     ?assertEqual([1, 2, 3, 0], Prices()).
+
+the_first_format_opens(Config) ->
+    supervise(Config, [{name, imported}, {on_demand, price_server}]),
+    {0, _} = ringnode(Config, ["restore", store_kit:fixture("import-1")]),
+    ?assertEqual([25, 50, 75], [add(Config, imported, Id, 0) || Id <- [1, 2, 3]]).
 
 price(Id) -> {Id, #{cents => 1}}.
 

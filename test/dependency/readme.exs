@@ -19,8 +19,7 @@ import ExUnit.Assertions
 [_, server, tree, call] = Regex.run(~r/(.*^end\n)\n(.*)^(Supervisorring.call.*)/ms, pages)
 
 # The guides continue with the README's Page.
-[["cpp", page_class], ["sh", page_node]] =
-  Enum.take(Terminal.blocks("guides/cpp-workers.md"), -2)
+[["cpp", page_class], ["sh", page_node]] = Enum.take(Terminal.blocks("guides/cpp-workers.md"), -2)
 
 [["elixir config", production], _bootstrap, ["sh", release], ["sh", job]] =
   Terminal.blocks("guides/deploying.md")

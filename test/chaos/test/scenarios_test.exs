@@ -34,7 +34,8 @@ defmodule Chaos.ScenariosTest do
   end
 
   test "under quorum, neither a power cut nor a backup may tear a transfer" do
-    accounts = [%{paid: [1], credited: [1, 2], fired: [1]}, %{credited: []}, %{credited: []}]
+    torn = %{paid: [1], credited: [1, 2], fired: [1], journal: [{1, -1}, {2, 1}, {3, 2}]}
+    accounts = [torn, %{paid: [], credited: [], journal: []}, %{credited: []}]
 
     for type <- [:bank, :restored] do
       audit = %{type: type, at: 900, accounts: accounts}

@@ -43,7 +43,8 @@ walk(Step, Table, {lazy, Name} = Key, Count, {From, End} = Bounds)
 walk(_Step, _Table, _Key, _Count, _Bounds) ->
     [].
 
-key(<<"k", _/binary>> = Name) -> {lazy, Name};
+%% OTP 29 cannot load a match on the first byte as OTP 25 compiles it.
+key(Name) when binary_part(Name, 0, 1) =:= <<"k">> -> {lazy, Name};
 key(Name) -> {row, Name}.
 
 %% Sends {Request, Result} to the caller.

@@ -168,10 +168,10 @@ the_limit_is_that_of_the_whole_state(Config) ->
 a_splice_follows_only_its_own_head(Config) ->
     on_each_host(Config, follows, fun(Id) ->
         {Id, Text} = spliced(Id, 20000),
-        Row = {<<"kept">>, 0, <<>>},
+        Row = {<<"stays">>, 0, <<>>},
         {ok, Head} = commit(Id, {base, <<"abc">>}, {[], [Row]}),
         {ok, _} = commit(Id, {splice, Head, <<0, 2:24, 1:24>>}, {[], []}),
-        Edits = {[<<"kept">>], [{<<"refused">>, 0, <<>>}]},
+        Edits = {[<<"stays">>], [{<<"refused">>, 0, <<>>}]},
         ?assertEqual({error, needs_whole}, commit(Id, {splice, Head, <<0, 1:24, 0:24>>}, Edits)),
         ?assertEqual({ok, {<<"bc">>, [Row]}}, ask_store(Id, restore_bytes, [])),
         %% The server's own head is outdated too.

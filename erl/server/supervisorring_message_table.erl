@@ -16,7 +16,7 @@
               | {schedule, Name :: term(), binary(), {at | 'after', integer()}, Every :: integer(),
                  notes()}
               | {cancel, Name :: term()} | {postpone, Ms :: non_neg_integer()}.
--type notes() :: #{attempts | backoff | since | marks => integer() | tuple(),
+-type notes() :: #{attempts | backoff | since | marks | marked_in => integer() | tuple(),
                    callers => [pid()]}.
 -type job() :: {cast | info, binary()} | delete.
 -type edits() :: #{Name :: binary() => supervisorring_checkpoint:side_row() | erase}.

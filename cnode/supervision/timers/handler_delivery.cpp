@@ -89,6 +89,7 @@ void HandlerDelivery::mark(ProcessContext& context, std::int64_t marks) {
     notes.marks = marks;
     notes.marked_for = target_pid_;
     notes.marked_at = wall_ms(context);
+    notes.marked_in = parts_.suspects.incarnation_of(target_pid_.node());
     row.body = with_notes(row.body, notes);
     operations.push_back(row.update(row.due, row.body));
   }

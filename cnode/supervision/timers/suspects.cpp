@@ -45,13 +45,22 @@ bool Suspects::was_due_at_death(ProcessContext& context, WallMs due) {
   return due < wall_ms(context) + (suspects_until_ - context.time().now);
 }
 
-// A mark can also be left by a delivery that a handoff or a passivation has cut short.
+// A mark can also be left by a delivery that a handoff or a passivation has cut short. A
+// member that was only cut off or stalled has left the view as a dead one does, but it returns in
+// the same incarnation.
 bool Suspects::may_have_killed(ProcessContext& context, const MessageRow& row,
                                const Term& instance) {
   watch_view(context);
   const RowNotes notes = RowNotes::in(row.body);
-  return notes.marked_for != instance &&
+  const bool has_survived = notes.marked_for.is_pid() && !notes.marked_in.is_nil() &&
+                            notes.marked_in == incarnation_of(notes.marked_for.node());
+  return !has_survived && notes.marked_for != instance &&
          notes.marked_at <= wall_ms(context) + (last_death_ - context.time().now);
+}
+
+Term Suspects::incarnation_of(const Term& node) const {
+  const View* const view = views_.view();
+  return view != nullptr && view->find(node) != nullptr ? views_.incarnation_of(node) : Term();
 }
 
 std::optional<std::int64_t> Suspects::marks_of(ProcessContext& context, const MessageRow& row) {

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/member/current_view.h"
+#include "placement/membership/view_driver.h"
 #include "supervision/timers/member_clocks.h"
 #include "worker/server/message_rows.h"
 
@@ -26,7 +26,7 @@ class Suspects {
   static constexpr const char* kReason = "killed_its_node";  // of its dead letter
   enum class Turn : std::int64_t { none = 0 };
 
-  Suspects(const Peers& peers, const CurrentView& views) : peers_(peers), views_(views) {}
+  Suspects(const Peers& peers, const ViewDriver& views) : peers_(peers), views_(views) {}
 
   // An instance has died under a request. No view need show that, if its port program is back soon.
   void instance_died(ProcessContext& context) { last_death_ = context.time().now; }
@@ -34,6 +34,8 @@ class Suspects {
   bool was_due_at_death(ProcessContext&, WallMs due);
   // Tells whether the row's last marked attempt may have killed its node.
   bool may_have_killed(ProcessContext&, const MessageRow&, const Term& instance);
+  // Returns [] unless that member is in the view, and its incarnation is known.
+  Term incarnation_of(const Term& node) const;
   // Returns nullopt unless the row is a suspect.
   std::optional<std::int64_t> marks_of(ProcessContext&, const MessageRow&);
 
@@ -67,7 +69,7 @@ class Suspects {
   void give_up(ProcessContext&, const std::function<bool(const Awaited&)>& is_chosen);
 
   const Peers& peers_;
-  const CurrentView& views_;
+  const ViewDriver& views_;
   ViewNumber view_ = ViewNumber::none;
   std::vector<std::pair<Term, ViewNumber>> members_;  // of that view, with their `since`
   Instant last_death_{}, suspects_until_{};

@@ -129,6 +129,7 @@ RowNotes RowNotes::in(const Term& body) {
     notes.marked_for = (*mark)[1];
     notes.marked_at = WallMs{row_figure((*mark)[2])};
   }
+  if (const Term* const incarnation = map->find("marked_in")) notes.marked_in = *incarnation;
   return notes;
 }
 
@@ -141,6 +142,7 @@ Term RowNotes::added_to(const Term& body) const {
     pairs.emplace_back(atom("backoff"), tuple(integer(retry.first_ms), integer(retry.longest_ms)));
   if (marks)
     pairs.emplace_back(atom("marks"), tuple(integer(*marks), marked_for, to_term(marked_at)));
+  if (marks && !marked_in.is_nil()) pairs.emplace_back(atom("marked_in"), marked_in);
   if (since) pairs.emplace_back(atom("since"), to_term(*since));
   return pairs.empty() ? body : with_notes_map(body, Term::map(std::move(pairs)));
 }

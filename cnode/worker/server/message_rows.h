@@ -110,6 +110,7 @@ struct RowNotes {
   std::optional<std::int64_t> marks = {};
   Term marked_for = {};  // the instance that has got the last of them
   WallMs marked_at = {};
+  Term marked_in = {};  // the incarnation of that instance's member, or [] if it is unknown
 
   static RowNotes in(const Term& body);
   Term added_to(const Term& body) const;

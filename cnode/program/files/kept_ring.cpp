@@ -188,6 +188,7 @@ Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps,
     const auto creation = std::async(MapFile::create, directory.path());
     if (const auto opened = open_states(directory, busy, kept); !opened)
       return Error{opened.error()};
+    creation.wait();
   }
 
   auto children = read_map(directory, kept);

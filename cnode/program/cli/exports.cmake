@@ -3,8 +3,8 @@
 # compares this list with the headers.
 set(api
   ActorBase Activated BadTerm CNode Client GenServer GenServerring StreamBase Term TestWorkerBase
-  WorkerRegistry WorkerSpec crdt durable detail::ClientTarget detail::StoredForm compare
-  compare_exact decode decode_body decode_whole encode encode_body external_form parse_term
+  UpgradesRows WorkerRegistry WorkerSpec crdt durable detail::ClientTarget detail::StoredForm
+  compare compare_exact decode decode_body decode_whole encode encode_body external_form parse_term
   ring_process to_text detail::decode_time detail::encode_time detail::fail_if_durable
   detail::is_identical detail::resume_when_answered detail::run_coroutines detail::wait_for
   detail::when_answered)

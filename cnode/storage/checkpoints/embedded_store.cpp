@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "storage/checkpoints/scan_cursor.h"
+#include "storage/checkpoints/side_row_writes.h"
 #include "storage/checkpoints/whole_version.h"
 #include "supervisorring/external_format.h"
 
@@ -14,46 +15,6 @@ constexpr Epoch kAnyEpoch{INT64_MAX};
 
 bool has_rival(const store::Versions& versions, Epoch epoch) {
   return std::ranges::count(versions, epoch, &store::Version::epoch) > 1;
-}
-
-// A power cut must take neither a message that has left, nor the receipt of one that was erased.
-// docs/internals/messages.md has the names of their rows.
-bool is_message_or_receipt(const store::SideRow& row) {
-  return row.name.starts_with('m') || row.name.starts_with('i');
-}
-
-// The cache has no values of a record whose versions are large together.
-std::vector<std::string> splice_rows_of(store::Replica& replica, const store::Record& record,
-                                        const store::Version& version) {
-  if (!version.side_rows.exist() || !version.value || version.value->size > spliced::kMaxHeadBytes)
-    return {};
-  if (version.value->bytes) return spliced::row_names_of(*version.value);
-  const store::Record loaded = replica.load(record, store::WithLazyRows::no);
-  const store::Version* const found = loaded.find(version.dot);
-  return found ? spliced::row_names_of(*found->value) : std::vector<std::string>();
-}
-
-bool has_lazy_rows(store::Replica& replica, const store::Record& record) {
-  const store::RowRange first{store::kLazyRows, store::kLazyRowsEnd, {}, 1};
-  return std::ranges::any_of(record.versions, [&](const store::Version& version) {
-    const auto rows = replica.side_rows(record.key, version, first);
-    return !rows || !rows->empty();
-  });
-}
-
-// Lets the write begin a new branch with the other side rows of its base, so that no replica needs
-// the names of the lazy ones. Returns false if the base is damaged.
-bool drop_lazy_rows(store::Replica& replica, const store::Record& record, store::Write& write) {
-  const store::Record loaded = replica.load(record, store::WithLazyRows::no);
-  const store::Version* const base = loaded.find(*std::exchange(write.base, std::nullopt));
-  if (!base || base->damaged) return false;
-
-  Commit whole;
-  if (base->side_rows.all) whole.edits.put = *base->side_rows.all;
-  whole.append({.state = {}, .edits = std::move(write.edits)});
-  write.edits = {.put = std::move(whole.edits.put)};
-  write.needs_sync = std::ranges::any_of(write.edits.put, is_message_or_receipt);
-  return true;
 }
 
 StoreResult restore_answer(const store::Key& key, const store::Version* stored) {
@@ -468,23 +429,13 @@ void EmbeddedStore::write(ProcessContext& context, const Child& child, const Par
   if (how != Consistency::older) epoch = std::max(epoch, epoch_of_writes(views_.view()->number));
   else if (own.writes == 0 || epoch == Epoch::none) epoch = next(epoch);
   store::Write write{record->key, {{epoch, next_number(versions, epoch), value.state}}};
-  write.edits = value.edits;
-  write.needs_sync = std::ranges::any_of(value.edits.put, is_message_or_receipt);
   if (how == Consistency::branching) write.replaces = basis;
   const store::Version* const base = to_continue(versions, basis, how);
-  if (base) write.base = base->dot;
   // The branch of a stale instance has no side rows, and a merge may keep that one.
-  else if (may_branch && has_lazy_rows(replica(), *record))
+  if (!base && may_branch && has_lazy_rows(replica(), *record))
     return then(context, StoreError::superseded);
-  if (const auto predecessor = spliced::predecessor_of(value.state)) {
-    if (!base || !base->value || base->value->checksum != *predecessor)
-      return then(context, StoreError::needs_whole);
-  } else if (base) {
-    std::ranges::move(splice_rows_of(replica(), *record, *base),
-                      std::back_inserter(write.edits.erase));
-  }
-  if (value.erases_lazy_rows && base && !drop_lazy_rows(replica(), *record, write))
-    return then(context, StoreResult::permanent(describe_key(record->key) + " is damaged"));
+  if (const StoreResult planned = plan_side_rows(replica(), *record, base, value, write); !planned)
+    return then(context, planned);
   keep_writer();
   const auto dot = records_.write(context, std::move(write));
   if (!dot) return then(context, StoreResult::permanent(dot.error()));

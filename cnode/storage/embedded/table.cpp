@@ -123,20 +123,16 @@ void Table::load_values(Record& record) {
 
 // ---- side rows -------------------------------------------------------------------------------
 
-// Without `branch` it returns those of all branches.
-std::vector<StoredSideRow> Table::stored_side_rows(const Key& key, const std::string* branch) {
-  const SideRowId first{key, branch ? *branch : "", ""};
-  const auto belongs = [&](const SideRowId& id) {
-    return id.key == key && (!branch || id.branch == *branch);
-  };
+std::vector<StoredSideRow> Table::side_rows_of_all_branches(const Key& key) {
+  const SideRowId first{key, "", ""};
   std::vector<StoredSideRow> rows;
   disk_.side_rows_from(first, [&](StoredSideRow&& row) {
-    if (!belongs(row.id)) return false;
+    if (row.id.key != key) return false;
     if (!unwritten_side_rows_.contains(row.id)) rows.push_back(std::move(row));
     return true;
   });
   for (auto newer = unwritten_side_rows_.lower_bound(first);
-       newer != unwritten_side_rows_.end() && belongs(newer->first); ++newer)
+       newer != unwritten_side_rows_.end() && newer->first.key == key; ++newer)
     if (!newer->second.row.sealed.empty()) rows.push_back(newer->second.row);
   return rows;
 }
@@ -233,7 +229,7 @@ void Table::edit_side_rows(const Key& key, const Dot& branch, const SideRowEdits
 
 // Returns the side rows of the branches that `record` does not continue.
 std::vector<StoredSideRow> Table::unused_side_rows(const Record& old, const Record& record) {
-  if (old.lost) return stored_side_rows(old.key, nullptr);
+  if (old.lost) return side_rows_of_all_branches(old.key);
   std::vector<StoredSideRow> unused;
   for (const Version& version : old.versions) {
     const auto continues = [&](const Version& each) {
@@ -241,8 +237,8 @@ std::vector<StoredSideRow> Table::unused_side_rows(const Record& old, const Reco
              each.side_rows.branch == version.side_rows.branch;
     };
     if (!version.side_rows.exist() || std::ranges::any_of(record.versions, continues)) continue;
-    const std::string branch = branch_name(version.side_rows.branch);
-    std::ranges::move(stored_side_rows(old.key, &branch), std::back_inserter(unused));
+    std::ranges::move(stored_side_rows(old.key, version.side_rows.branch, {.count = SIZE_MAX}),
+                      std::back_inserter(unused));
   }
   return unused;
 }

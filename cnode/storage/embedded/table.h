@@ -68,7 +68,7 @@ class Table {
 
   template <class Wanted>
   Records read_while(const Key& first, Wanted);
-  std::vector<StoredSideRow> stored_side_rows(const Key&, const std::string* branch);
+  std::vector<StoredSideRow> side_rows_of_all_branches(const Key&);
   std::vector<StoredSideRow> stored_side_rows(const Key&, const Dot& branch, const RowRange&);
   std::vector<StoredSideRow> unused_side_rows(const Record& old, const Record&);
   void put_side_row(StoredSideRow);

@@ -87,7 +87,7 @@ option(Bad) ->
            <<"name: or on_demand: with an atom, or progress: with a function of one argument">>).
 
 server_module(Module) ->
-    case supervisorring_code:is_loaded(Module) andalso erlang:function_exported(Module, init, 1) of
+    case supervisorring_code:is_callable(Module, init, 1) of
         true -> Module;
         false -> refuse({unknown_module, Module}, <<"a server's module that this node can load">>)
     end.

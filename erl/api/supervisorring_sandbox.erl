@@ -26,7 +26,7 @@ start(Other) ->
     refuse({bad_supervisors, Other}, <<"a list of pairs of a name and a module">>).
 
 check({Sup, Module}) when is_atom(Sup), is_atom(Module) ->
-    case supervisorring_code:is_loaded(Module) andalso erlang:function_exported(Module, init, 1) of
+    case supervisorring_code:is_callable(Module, init, 1) of
         true -> ok;
         false ->
             refuse({not_a_server, Module},

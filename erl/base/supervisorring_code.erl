@@ -2,7 +2,8 @@
 %% long as they do not compile. erlang:function_exported/3 takes such a module for an empty one.
 -module(supervisorring_code).
 
--export([exports/3, may_export/3, is_loaded/1, await/1, is_missing/1, is_mended/1, is_mended/3]).
+-export([exports/3, may_export/3, is_loaded/1, is_callable/3, await/1]).
+-export([is_missing/1, is_mended/1, is_mended/3]).
 
 %% A compiler in this VM loads the module itself. The file of any other has to be searched for in
 %% all folders, which thousands of servers must not do all the time.
@@ -28,6 +29,11 @@ may_export(Module, Function, Arity) ->
 %% Loads the module if it has to.
 -spec is_loaded(module()) -> boolean().
 is_loaded(Module) -> code:ensure_loaded(Module) =:= {module, Module}.
+
+%% Returns false if the module cannot be loaded.
+-spec is_callable(module(), atom(), arity()) -> boolean().
+is_callable(Module, Function, Arity) ->
+    is_loaded(Module) andalso erlang:function_exported(Module, Function, Arity).
 
 %% Returns when the module is loaded.
 -spec await(module()) -> ok.
@@ -63,10 +69,8 @@ is_missing(Reason) ->
 -spec is_mended(Reason :: term()) -> boolean().
 is_mended(Reason) ->
     case undefined_function(Reason) of
-        {Module, Function, Arity} ->
-            is_loaded(Module) andalso erlang:function_exported(Module, Function, Arity);
-        none ->
-            false
+        {Module, Function, Arity} -> is_callable(Module, Function, Arity);
+        none -> false
     end.
 
 %% The same on that node. A C node cannot tell.

@@ -20,7 +20,8 @@ all() ->
      a_killed_target_gets_its_message_once, a_missing_supervisor_is_named, an_endless_loop_is_named,
      callers_follow_their_own_messages, servers_are_found_listed_and_removed,
      an_activation_may_use_other_servers, a_failed_activation_fails_its_callers,
-     a_single_server_reads_its_own_clock, a_server_may_take_only_messages, bad_input_is_named].
+     a_single_server_reads_its_own_clock, a_single_server_shows_its_rows,
+     a_server_may_take_only_messages, bad_input_is_named].
 
 init_per_testcase(_Case, Config) ->
     ok = supervisorring_sandbox:start(?SUPERVISORS),
@@ -230,6 +231,19 @@ a_single_server_reads_its_own_clock(_Config) ->
     advance(?DAY),
     'Elixir.Supervisorring.Test':advance(Pid, 7),
     ?assertEqual(Began + 7, Read()).
+
+a_single_server_shows_its_rows(_Config) ->
+    {ok, Pid} = 'Elixir.Supervisorring.Test':start_link([{server, fun_server}]),
+    gen_server:cast(Pid, fun(State) ->
+        [ok = supervisorring_server:put_row(line, Key, {value, Key}) || Key <- [<<"a">>, 2, -1, 3]],
+        ok = supervisorring_server:delete_row(line, 3),
+        ok = supervisorring_server:put_row(lines, 1, other),
+        State
+    end),
+
+    ?assertEqual([{Key, {value, Key}} || Key <- [-1, 2, <<"a">>]],
+                 'Elixir.Supervisorring.Test':rows(Pid, line)),
+    ?assertEqual([], 'Elixir.Supervisorring.Test':rows(Pid, unused)).
 
 %% The sandbox refused a module without handle_call/3, which a ring runs.
 a_server_may_take_only_messages(_Config) ->

@@ -87,8 +87,8 @@ class TestWorkerBase {
   // since the last time.
   std::vector<Message> failed();
   std::optional<Term> saved() const;
-  std::vector<SavedRow> saved_rows()
-      const;  // Those of a collection are in the order of their keys.
+  // The rows of a collection are in the order of their keys.
+  std::vector<SavedRow> saved_rows() const;
 
  private:
   struct Impl;

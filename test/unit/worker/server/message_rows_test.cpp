@@ -2,6 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <fstream>
+#include <iterator>
+
 #include "supervisorring/external_format.h"
 
 namespace supervisorring::message_rows_test {
@@ -35,6 +38,17 @@ TEST(MessageRows, StoreTheirNotesInTheId) {
   const MessageRow loaded = MessageRow::decode(side_row);
   EXPECT_EQ(loaded.listed(), row.listed());
   EXPECT_EQ(TimerBody::from(loaded.body).notes.retry.attempts, 3);
+}
+
+TEST(MessageRows, KeepTheIncarnationOfAStoredMark) {
+  std::ifstream file(SR_TEST_DIR "/golden/messages-1-marked-in.term", std::ios::binary);
+  const Term stored = decode_whole(Bytes(std::istreambuf_iterator<char>(file), {})).value();
+
+  const MessageRow row = MessageRow::decode(stored);
+  const TimerBody timer = TimerBody::from(row.body);
+  EXPECT_EQ(timer.notes.marks, 2);
+  EXPECT_EQ(timer.notes.marked_in, integer(4711));
+  EXPECT_EQ(TimerBody::from(timer.term()).notes.marked_in, integer(4711));
 }
 
 TEST(MessageRows, AreRefusedWithAWrongPart) {

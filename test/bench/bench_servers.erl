@@ -42,14 +42,17 @@ supervise() ->
 
 %% Calls each child once, and returns the microseconds that it took.
 each(Ids, Request, Callers) ->
-    Call = fun(Caller) ->
-        [true = supervisorring:call(?SUP, Id, Request, 60000)
-         || {Position, Id} <- lists:enumerate(Ids), Position rem Callers =:= Caller]
+    Shares = maps:groups_from_list(fun({N, _}) -> N rem Callers end, lists:enumerate(Ids)),
+    Call = fun(Share) ->
+        [true = supervisorring:call(?SUP, Id, Request, 60000) || {_, Id} <- Share]
     end,
-    element(1, timer:tc(fun() -> in_parallel(Callers, Call) end)).
+    element(1, timer:tc(fun() -> map_in_parallel(Call, maps:values(Shares)) end)).
 
-in_parallel(Count, Fun) ->
-    Requests = [erpc:send_request(node(), fun() -> Fun(N) end) || N <- lists:seq(0, Count - 1)],
+in_parallel(Count, Fun) -> map_in_parallel(Fun, lists:seq(0, Count - 1)).
+
+%% Each process gets a copy of all that `Fun' refers to.
+map_in_parallel(Fun, Arguments) ->
+    Requests = [erpc:send_request(node(), fun() -> Fun(Argument) end) || Argument <- Arguments],
     lists:map(fun erpc:receive_response/1, Requests).
 
 %% Returns the bytes of the BEAM and of its port program.

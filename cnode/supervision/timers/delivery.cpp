@@ -3,12 +3,6 @@
 #include "supervision/timers/row_times.h"
 
 namespace supervisorring {
-namespace {
-
-// Under `max_active`, a server can be passivated again before a request has reached it.
-constexpr int kMaxReactivations = 3;
-
-}  // namespace
 
 void Delivery::start(ProcessContext& context, WallMs /*confirmed*/) {
   conclude(context, {rows_[0].update(kParked, rows_[0].body)});

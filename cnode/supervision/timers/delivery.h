@@ -69,6 +69,10 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   virtual void start(ProcessContext&, WallMs confirmed);
 
  protected:
+  // Under `max_active` or a short idle time, a server can be passivated again before a request has
+  // reached it.
+  static constexpr int kMaxReactivations = 3;
+
   // Returns a continuation that keeps this delivery alive, and takes the step unless it has been
   // abandoned.
   template <class Self>

@@ -21,6 +21,12 @@ constexpr Duration kConfirmationLasts = std::chrono::seconds(5);
 // One that has waited for room makes do with less, or each wait would cost a write.
 constexpr Duration kConfirmationOfWaiterLasts = std::chrono::seconds(20);
 
+bool finds_passivated(const ServerAnswer& answer) {
+  return answer.kind == ServerAnswer::Kind::unavailable &&
+         (answer.value.is_atom("noproc") ||
+          answer.value == tuple(atom("shutdown"), atom("passivated")));
+}
+
 }  // namespace
 
 void MessageDelivery::start(ProcessContext& context, WallMs confirmed) {
@@ -111,19 +117,42 @@ void MessageDelivery::send_batch(ProcessContext& context) {
     access_.ask(context, target_pid_, table_change(in_turn(context, index), {}, job), confirmed_,
                 [this, alive = shared_from_this(), index](ProcessContext& own, const auto& answer) {
                   answers_[index] = answer;
-                  if (--unanswered_ == 0) delivered(own);
+                  if (--unanswered_ == 0) batch_answered(own);
                 });
   }
 }
 
-// The requests may have overtaken each other, but the first of them is never early.
-void MessageDelivery::delivered(ProcessContext& context) {
-  end_turn(context);
+void MessageDelivery::batch_answered(ProcessContext& context) {
   parts_.windows.close(batch_, context.time().now);
   while (const auto waiter = parts_.windows.take_waiter(batch_.target)) waiter(context);
-  if (is_abandoned()) return;
-
   while (delivered_ < rows_.size() && answers_[delivered_].is("done")) ++delivered_;
+
+  // After a postponement, a write would again lie between the activation and the batch, so a
+  // distant target could be gone each time. Its activation has just succeeded, and needs no guard.
+  const bool has_missed = delivered_ < rows_.size() && finds_passivated(answers_[delivered_]);
+  if (has_missed && !is_cached_pid_ && is_current() && reactivations_++ < kMaxReactivations)
+    return access_.activate(context, target(), next(&MessageDelivery::target_reactivated));
+
+  end_turn(context);
+  if (!is_abandoned()) delivered(context);
+}
+
+// The mark and the turn of a suspect hold for each instance on the same member.
+void MessageDelivery::target_reactivated(ProcessContext& context, const ServerAnswer& answer) {
+  const bool has_stayed =
+      answer.kind == ServerAnswer::Kind::replied && answer.value.node() == target_pid_.node();
+  if (!is_current()) return concluded(context, {});
+  if (has_stayed) {
+    target_pid_ = answer.value;
+    return attempt(context);
+  }
+
+  end_turn(context);
+  delivered(context);
+}
+
+// The requests may have overtaken each other, but the first of them is never early.
+void MessageDelivery::delivered(ProcessContext& context) {
   if (delivered_ == rows_.size()) return acknowledge(context, std::nullopt);
   const ServerAnswer answer = answers_[delivered_];
   if (answer.is("early")) return attempt(context);

@@ -24,6 +24,8 @@ class MessageDelivery final : public HandlerDelivery {
   void offer(ProcessContext&, Duration confirmation_lasts);
   void got_room(ProcessContext&);
   void send_batch(ProcessContext&);
+  void batch_answered(ProcessContext&);
+  void target_reactivated(ProcessContext&, const ServerAnswer&);
   void delivered(ProcessContext&);
   void begin_burial(ProcessContext&);
   void bury_message(ProcessContext&, const ServerAnswer&);
@@ -32,6 +34,7 @@ class MessageDelivery final : public HandlerDelivery {
   Term postponement(ProcessContext&, const ServerAnswer& obstacle) const;
 
   bool is_cached_pid_ = false;
+  int reactivations_ = 0;
   TargetWindows::Batch batch_;
   std::vector<ServerAnswer> answers_;  // by row
   std::size_t unanswered_ = 0, delivered_ = 0;

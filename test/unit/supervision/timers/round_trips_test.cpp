@@ -20,6 +20,18 @@ struct RoundTrips : testing::Test {
   static constexpr const char *kCaller = "a@h1", *kOwner = "b@h2", *kThird = "c@h3";
   static constexpr Duration kRoundTrip = milliseconds(80);
 
+  explicit RoundTrips(milliseconds passivate_after = seconds(60))
+      : cluster({.children = 0,
+                 .partitions = PartitionPolicy::quorum,
+                 .keeps_list = true,
+                 .journals = true,
+                 .registered = false,
+                 .states_on_disk = true,
+                 .sync = true,
+                 .passivate_after = passivate_after,
+                 .cluster_size = 3,
+                 .longest_write = milliseconds(2)}) {}
+
   void SetUp() override {
     cluster.start(kCaller);
     for (const char* const member : {kOwner, kThird}) cluster.start(member, kCaller);
@@ -47,16 +59,7 @@ struct RoundTrips : testing::Test {
   }
 
   const std::string save = "{schedule,name,{rang},86400000,0}";
-  sim::SimCluster cluster{{.children = 0,
-                           .partitions = PartitionPolicy::quorum,
-                           .keeps_list = true,
-                           .journals = true,
-                           .registered = false,
-                           .states_on_disk = true,
-                           .sync = true,
-                           .passivate_after = seconds(60),
-                           .cluster_size = 3,
-                           .longest_write = milliseconds(2)}};
+  sim::SimCluster cluster;
   std::string id;
 };
 
@@ -174,6 +177,37 @@ TEST_F(RoundTrips, AStreamOfMessagesSharesThem) {
 
   cluster.advance(8 * kRoundTrip);
   EXPECT_EQ(call(id, "get_state"), Term::list(std::move(sent)));
+}
+
+struct ShortIdleTime : RoundTrips {
+  ShortIdleTime() : RoundTrips(milliseconds(20)) {}
+};
+
+// After a death, a batch is marked before it leaves. Other callers ended the target's wait for its
+// first request meanwhile, so each attempt found it passivated.
+TEST_F(ShortIdleTime, DoesNotHoldUpAMarkedMessage) {
+  const std::string sender = id_on(kThird);
+  const auto is_active = [this] { return cluster.copies(kOwner).contains(id); };
+  for (const char* const near : {kCaller, kOwner})
+    cluster.network().set_delay(near, kThird, kRoundTrip / 2);
+  cluster.start("d@h4", kCaller);
+  cluster.advance(seconds(15));
+  cluster.crash("d@h4");
+  cluster.advance(seconds(1));
+
+  call(sender, "{tell,counters," + id + ",{note}}");
+
+  std::string state = "[]";
+  int activations = 0;
+  for (; state == "[]" && activations < 5; ++activations) {
+    ASSERT_TRUE(cluster.run_until(is_active, seconds(10)));
+    cluster.advance(kRoundTrip + milliseconds(10));
+    state = to_text(call(id, "get_state"));
+    ASSERT_TRUE(cluster.run_until([&] { return !is_active(); }, seconds(10)));
+  }
+
+  EXPECT_EQ(state, "[{note}]");
+  EXPECT_EQ(activations, 2);
 }
 
 }  // namespace

@@ -48,12 +48,20 @@ serve(Key, Request, Caller, Borrower, Timeout) ->
     Deadline = supervisorring_deadline:from_timeout(Timeout),
     Ticket = {activate, make_ref(), Borrower},
     try gen_server:call(supervisorring_gate, {enter, Key, Ticket}, Timeout) of
-        {go, Pid} -> call_as(Caller, Pid, Request, Deadline);
+        {go, Pid} -> call_in_time(Caller, Pid, Request, Deadline);
         Way -> {unsent, Way}
     catch
         exit:_NoAnswer -> {unsent, again}
     after
         gen_server:cast(supervisorring_gate, {leave, Key, Ticket})
+    end.
+
+%% A request that a partition has held back would run after the later ones of its caller. If only
+%% the clocks differ, the caller still waits, and makes the call itself.
+call_in_time(Caller, Pid, Request, Deadline) ->
+    case supervisorring_server_call:is_past_deadline(Request) of
+        true -> {unsent, none};
+        false -> call_as(Caller, Pid, Request, Deadline)
     end.
 
 %% The handler sees the caller's pid in its `From'.

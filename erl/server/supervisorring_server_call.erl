@@ -5,7 +5,7 @@
 %% forget it (supervisorring_acks). Any other is remembered until it has expired.
 -module(supervisorring_server_call).
 
--export([call/4, call_in_sandbox/5, wrap/3, unwrap/1, callers/1]).
+-export([call/4, call_in_sandbox/5, wrap/3, unwrap/1, callers/1, is_past_deadline/1]).
 
 -define(FIRST_PAUSE_MS, 1).
 
@@ -149,6 +149,15 @@ callers(_Call) -> [].
 -spec unwrap(Message :: term()) -> {[supervisorring:child_name()], Call :: term()}.
 unwrap({'$request', {'$blocked', Blocked}, _, _, _, Call}) -> {Blocked, Call};
 unwrap(Call) -> {[], Call}.
+
+%% Tells whether the caller has given up, by this node's time.
+-spec is_past_deadline(Message :: term()) -> boolean().
+is_past_deadline(Message) ->
+    case unwrap(Message) of
+        {_Blocked, {'$request', _Key, Expires, _Keep, _Mode, _Request}} when is_integer(Expires) ->
+            Expires - ?CLOCK_SKEW_MS < supervisorring_time:now_ms();
+        _ -> false
+    end.
 
 attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
     #call{expires = Expires, keep = Keep} = Call,

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "worker/server/server_protocol.h"
+#include "worker/server/wall_time.h"
 
 namespace supervisorring {
 namespace {
@@ -29,6 +29,11 @@ struct RelayArguments {
 
 Term unsent_outcome(const Term& way) { return tuple(atom("unsent"), way); }
 
+bool is_past_deadline(const Term& message, WallMs now) {
+  const Term call = server::unwrap(message).call;
+  return server::has_id(call) && WallMs{call[2].to_int64()} < now + server::kClockSkew;
+}
+
 void activate_and_call(ProcessContext& context, const RelayArguments& relayed,
                        const RpcDone& done) {
   const Instant deadline = context.time().now + relayed.timeout;
@@ -40,6 +45,10 @@ void activate_and_call(ProcessContext& context, const RelayArguments& relayed,
     // Only the caller's own node would notice that another member has been declared down.
     const Term& pid = value[1];
     if (pid.node() != own.node_name()) return done(unsent_outcome(atom("none")));
+
+    // A request that a partition has held back would run after the later ones of its caller. If
+    // only the clocks differ, the caller still waits, and makes the call itself.
+    if (is_past_deadline(relayed.request, wall_ms(own))) return done(unsent_outcome(atom("none")));
 
     const Duration left = std::max(Duration{}, deadline - own.time().now);
     own.call(pid, relayed.request, {.timeout = left, .on_behalf_of = relayed.caller},

@@ -15,7 +15,8 @@ suite() -> [{timetrap, {seconds, 90}}].
 all() -> [{group, languages}, {group, three_members}].
 
 groups() ->
-    [{languages, [a_first_call_looks_nothing_up, first_calls_share_a_start]},
+    [{languages, [a_first_call_looks_nothing_up, first_calls_share_a_start,
+                  a_call_past_its_deadline_is_not_relayed]},
      {three_members, [the_copy_names_the_owners, a_child_is_found_where_no_guess_leads,
                       an_idle_client_outlives_a_failover,
                       no_cast_goes_to_a_member_that_has_left]}].
@@ -73,6 +74,22 @@ first_calls_share_a_start(Config) ->
         ?assertEqual(lists:seq(2, 21), lists:sort(server_kit:await(Callers))),
         ?assertMatch(Count when Count =< 3, filelib:file_size(Starts))
     end).
+
+%% Calls that had timed out in a partition ran when it healed, after a later call of their caller.
+a_call_past_its_deadline_is_not_relayed(Config) ->
+    Sups = [scripted_kit:sup(Kind, lasting) || Kind <- [erlang, beside, c_node]],
+    Check = fun({Sup, _} = Id) ->
+        %% A request expires 30 s after its deadline.
+        Expires = supervisorring_time:now_ms() + 25000,
+        Request = {'$request', make_ref(), Expires, Expires, false, {run, [{add, 1}]}},
+        Owner = supervisorring:find(Sup, Id),
+        ?assertEqual({unsent, none}, erpc:call(Owner, supervisorring_call, relay,
+                                               [[{Sup, Id}, Request, self(), nobody, 5000]])),
+
+        %% The same request comes from a caller whose clock is behind.
+        ?assertMatch({'$served', _, {ok, 1}}, supervisorring_call:call(Sup, Id, Request, 5000))
+    end,
+    in(client(Config), fun() -> [Check(new_id(Sup)) || Sup <- Sups] end).
 
 the_copy_names_the_owners(Config) ->
     Ids = [{user, N} || N <- lists:seq(1, 500)] ++ [#{region => eu}, <<"ada">>, 'ünï', 1.5],

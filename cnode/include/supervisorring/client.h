@@ -24,7 +24,7 @@ struct ClientOptions {
   // Members as name@host, or as dns:name@host for those at all addresses of that host. One that
   // runs the supervisor has to be up.
   std::vector<std::string> members;
-  // The client's own name@host, which no other node may have. By default it is random.
+  // The client's own name@host, which no other node may have. By default a free one is chosen.
   std::string name = {};
   // These are as in CNodeOptions (cnode.h).
   std::string cookie_file = {};

@@ -64,7 +64,7 @@ struct CounterHome {
 // The reason with which init fails while CounterHome::starts_fail is set.
 inline constexpr const char* kStartRefused = "refuses_to_start";
 
-// Returns what a server on demand saves, in the format of docs/internals/protocol.md.
+// Returns what a server on demand saves, in the format of docs/internals/servers.md.
 inline Term server_record(const Term& state, const RequestTable& requests) {
   return tuple(atom("$server"), integer(1), integer(1), state, requests.horizon(),
                requests.to_term());

@@ -1,6 +1,7 @@
 #include "supervision/timers/delivery.h"
 
 #include "supervision/timers/row_times.h"
+#include "worker/server/wall_time.h"
 
 namespace supervisorring {
 

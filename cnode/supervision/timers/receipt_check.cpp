@@ -1,6 +1,7 @@
 #include "supervision/timers/receipt_check.h"
 
 #include "supervision/timers/row_times.h"
+#include "worker/server/wall_time.h"
 
 namespace supervisorring {
 

@@ -1,8 +1,8 @@
 // What the data directory says about the ring and its children when a node starts.
 //
-// A missing file is no error. A damaged one is kept under another name, with a warning, and the
-// node starts as if there were none. One that cannot be read now, or that a later release has
-// written, is an error and stays as it is. Damaged checkpoints and children have to come from
+// A missing file is no error. One that cannot be parsed is kept under another name, with a warning,
+// and the node starts as if there were none. A file that cannot be read now, or a database of a
+// later release, is an error and stays as it is. Damaged checkpoints and children have to come from
 // another member.
 #pragma once
 

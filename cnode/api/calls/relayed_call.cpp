@@ -31,7 +31,7 @@ Term unsent_outcome(const Term& way) { return tuple(atom("unsent"), way); }
 
 bool is_past_deadline(const Term& message, WallMs now) {
   const Term call = server::unwrap(message).call;
-  return server::has_id(call) && WallMs{call[2].to_int64()} < now + server::kClockSkew;
+  return server::has_id(call) && server::deadline_of(call) < now;
 }
 
 void activate_and_call(ProcessContext& context, const RelayArguments& relayed,

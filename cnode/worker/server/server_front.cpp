@@ -137,7 +137,7 @@ void ServerFront::admit(ProcessContext& context, const Term& call) {
   WallMs deadline{};
   if (server::has_id(request) && child_.strand_->is_busy()) {
     load_report(context);
-    const WallMs given = WallMs{request[2].to_int64()} + -server::kClockSkew;
+    const WallMs given = server::deadline_of(request);
     // The reply may have to wait for the open write, and then for its own.
     if (given + server::kTrustedLateness > now) deadline = given + -2 * write_time_;
   }

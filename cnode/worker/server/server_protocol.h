@@ -63,6 +63,10 @@ struct Fullness {
 inline bool has_id(const Term& request) {
   return request.is_tagged("$request", 6) && request[2].is_int64() && request[3].is_int64();
 }
+// The time at which the caller gives up, by its own clock. REQUIRES: has_id(request).
+inline WallMs deadline_of(const Term& request) {
+  return WallMs{request[2].to_int64()} + -kClockSkew;
+}
 // {'$inner', OuterKey, {Supervisor, Id}, Number}
 inline bool is_inner(const Term& key) { return key.is_tagged("$inner", 4); }
 

@@ -59,9 +59,11 @@ serve(Key, Request, Caller, Borrower, Timeout) ->
 %% A request that a partition has held back would run after the later ones of its caller. If only
 %% the clocks differ, the caller still waits, and makes the call itself.
 call_in_time(Caller, Pid, Request, Deadline) ->
-    case supervisorring_server_call:is_past_deadline(Request) of
-        true -> {unsent, none};
-        false -> call_as(Caller, Pid, Request, Deadline)
+    {_Blocked, Call} = supervisorring_envelope:unwrap(Request),
+    Now = supervisorring_time:now_ms(),
+    case supervisorring_envelope:deadline(Call) of
+        Given when is_integer(Given), Given < Now -> {unsent, none};
+        _NoneOrAhead -> call_as(Caller, Pid, Request, Deadline)
     end.
 
 %% The handler sees the caller's pid in its `From'.

@@ -58,7 +58,6 @@
 -define(LOG, supervisorring_server_log).
 -define(REMINDER, supervisorring_reminder).
 %% cnode/worker/server/server_protocol.h gives the reasons for these.
--define(CLOCK_SKEW_MS, 30000).
 -define(TRUSTED_LATENESS_MS, 1000).
 -define(TIME_TO_PAUSE_US, 250000).
 -define(MAX_IDLE_CRASHES, 3).
@@ -206,7 +205,7 @@ debug(Message, #server{debug = Debug, child = Child} = Server) ->
 
 take({'$gen_call', {_, _} = From, Request}, #server{ledger = Before} = Server) ->
     Now = wall_ms(),
-    {_Callers, Call} = supervisorring_server_call:unwrap(Request),
+    {_Callers, Call} = supervisorring_envelope:unwrap(Request),
     {Verdict, Ledger} = supervisorring_ledger:admit(From, Call, Now, Before),
     Admitted = Server#server{ledger = Ledger},
     case {Verdict, Server#server.phase} of
@@ -265,9 +264,11 @@ warn_of_held_posts(#server{module = Module, child = Child, ledger = Ledger}) ->
 
 %% The queue
 
-deadline(#'$request'{expires = Expires}, Now)
-  when Expires - ?CLOCK_SKEW_MS > Now - ?TRUSTED_LATENESS_MS -> Expires - ?CLOCK_SKEW_MS;
-deadline(_Request, _Now) -> none.
+deadline(Call, Now) ->
+    case supervisorring_envelope:deadline(Call) of
+        Given when is_integer(Given), Given > Now - ?TRUSTED_LATENESS_MS -> Given;
+        _NoneOrUntrusted -> none
+    end.
 
 enqueue(Item, #server{phase = idle, queue = Queue} = Server) ->
     Server#server{queue = queue:in(Item, Queue)};
@@ -302,12 +303,12 @@ begin_item(Item, Server) -> start(Item, Server#server{item = Item}).
 start(#call{from = From, request = Request, deadline = Deadline}, Server) ->
     WriteUs = supervisorring_write:mean_us(Server#server.write),
     NeededMs = 2 * (Server#server.handler_us + WriteUs) div 1000,
-    {_Blocked, Call} = supervisorring_server_call:unwrap(Request),
+    {_Blocked, Call} = supervisorring_envelope:unwrap(Request),
 
     case Deadline =/= none andalso wall_ms() + NeededMs >= Deadline of
         true -> count(refusal, answer(From, late, Server));
         false when ?IS_FOR_MESSAGE_TABLE(Call) ->
-            Callers = supervisorring_server_call:callers(Request),
+            Callers = supervisorring_envelope:callers(Request),
             serve_dispatcher(From, Call#'$request'.request, Callers, Server);
         false -> serve(From, Request, Server)
     end;
@@ -328,7 +329,7 @@ serve(From, #'$request'{} = Request, #server{handoff = {pauses_by, Us}} = Server
     end;
 serve({Caller, _} = From, Request, #server{alias = Alias} = Server) ->
     Job = {call, {Caller, [[alias | Alias] | From]}, Request},
-    run(request, From, Job, [Caller | supervisorring_server_call:callers(Request)], Server).
+    run(request, From, Job, [Caller | supervisorring_envelope:callers(Request)], Server).
 
 %% Only a request that runs a handler counts as a use. It has callers only in a sandbox.
 serve_dispatcher(From, Request, Callers, #server{ledger = Before} = Server) ->
@@ -413,7 +414,7 @@ event({message, Number}, Server) -> enqueue({own, Server#server.handler, Number}
 event(skipped, #server{held = Held, ledger = Ledger} = Server) ->
     next(idle, release(Held, Ledger, Server));
 event(delayed, #server{item = #call{request = Request, deadline = Known} = Item} = Server) ->
-    {_Callers, Call} = supervisorring_server_call:unwrap(Request),
+    {_Callers, Call} = supervisorring_envelope:unwrap(Request),
     Deadline = case Known of none -> deadline(Call, wall_ms() - running_ms(Server)); _ -> Known end,
     Queue = queue:in_r(Item#call{deadline = Deadline}, Server#server.queue),
 

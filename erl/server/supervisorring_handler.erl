@@ -341,7 +341,7 @@ callback(Job, Handler) ->
     end.
 
 invoke({call, From, Message}, #handler{child = Child} = Handler) ->
-    {Blocked, Call} = supervisorring_server_call:unwrap(Message),
+    {Blocked, Call} = supervisorring_envelope:unwrap(Message),
     {Id, Request} =
         case Call of
             #'$request'{key = Key, keep = Keep, request = Inner} -> {{Key, Keep}, Inner};

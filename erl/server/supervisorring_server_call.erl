@@ -5,7 +5,7 @@
 %% forget it (supervisorring_acks). Any other is remembered until it has expired.
 -module(supervisorring_server_call).
 
--export([call/4, call_in_sandbox/5, wrap/3, unwrap/1, callers/1, is_past_deadline/1]).
+-export([call/4, call_in_sandbox/5]).
 
 -define(FIRST_PAUSE_MS, 1).
 
@@ -28,8 +28,6 @@
 -define(TIMEOUT_MS, 5000).
 -define(LONGEST_TIMEOUT_MS, 86400000).
 -define(KEEP_KEY_MS, 600000).
-%% The clock of a child's member may be so much ahead of the caller's.
--define(CLOCK_SKEW_MS, 30000).
 -define(LAST_PAUSE_MS, 200).
 
 -spec call(supervisorring:sup(), supervisorring:id(), Request :: term(),
@@ -100,7 +98,7 @@ is_option(_) -> false.
 
 new_call(Sup, Id, Request, Timeout, Options) ->
     Now = supervisorring_time:now_ms(),
-    Expires = Now + Timeout + ?CLOCK_SKEW_MS,
+    Expires = supervisorring_envelope:expiry(Now + Timeout),
     Blocked = case Options of
                   #{'$inner' := {_, _, OfCppServer}} -> OfCppServer;
                   #{} -> supervisorring_context:blocked()
@@ -135,34 +133,11 @@ check_cycle([Target | _] = Cycle, Target) -> fail({call_cycle, Cycle ++ [Target]
 check_cycle([_ | Blocked], Target) -> check_cycle(Blocked, Target);
 check_cycle([], _Target) -> ok.
 
-%% Adds the servers that wait for a call, and the processes for which its caller works.
--spec wrap([supervisorring:child_name()], Callers :: [pid()], Call :: tuple()) -> tuple().
-wrap([], [], Call) -> Call;
-wrap(Blocked, Callers, Call) -> {'$request', {'$blocked', Blocked}, 0, 0, Callers, Call}.
-
-%% Returns the `$callers' of the process that has made the call.
--spec callers(Message :: term()) -> [term()].
-callers({'$request', {'$blocked', _}, _, _, [_ | _] = Callers, _}) -> Callers;
-callers(_Call) -> [].
-
-%% Returns the servers that wait for a call, and the call itself.
--spec unwrap(Message :: term()) -> {[supervisorring:child_name()], Call :: term()}.
-unwrap({'$request', {'$blocked', Blocked}, _, _, _, Call}) -> {Blocked, Call};
-unwrap(Call) -> {[], Call}.
-
-%% Tells whether the caller has given up, by this node's time.
--spec is_past_deadline(Message :: term()) -> boolean().
-is_past_deadline(Message) ->
-    case unwrap(Message) of
-        {_Blocked, {'$request', _Key, Expires, _Keep, _Mode, _Request}} when is_integer(Expires) ->
-            Expires - ?CLOCK_SKEW_MS < supervisorring_time:now_ms();
-        _ -> false
-    end.
-
 attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
     #call{expires = Expires, keep = Keep} = Call,
     Request = {'$request', Key, Expires, Keep, mode(Call), Call#call.request},
-    try send(wrap(Blocked, tl(supervisorring_callers:own()), Request), Call) of
+    Callers = tl(supervisorring_callers:own()),
+    try send(supervisorring_envelope:wrap(Blocked, Callers, Request), Call) of
         {'$served', {later, _, _} = Holder, Result} ->
             supervisorring_acks:add({Sup, Id}, Holder, Key),
             result(Result);
@@ -203,7 +178,7 @@ may_restamp(Now, Horizon, #call{expires = Expires, pause = Pause}) ->
     Expires =< max(Now, Horizon) andalso (Pause =:= ?FIRST_PAUSE_MS orelse Expires > Horizon).
 
 restamp(Now, #call{expires = Before, keep = Keep} = Call) ->
-    Expires = Now + left(Call) + ?CLOCK_SKEW_MS,
+    Expires = supervisorring_envelope:expiry(Now + left(Call)),
     Call#call{expires = Expires, keep = Keep + Expires - Before}.
 
 again(#call{pause = Pause} = Call) ->

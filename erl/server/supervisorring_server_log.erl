@@ -105,7 +105,7 @@ cut(List, Bytes) when length(List) > 0 ->
 cut(_Other, _Bytes) -> '...'.
 
 last_message({call, _From, Message}) ->
-    case supervisorring_server_call:unwrap(Message) of
+    case supervisorring_envelope:unwrap(Message) of
         {_, {'$request', _, _, _, _, Request}} -> Request;
         {_, Request} -> Request
     end;

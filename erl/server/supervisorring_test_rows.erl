@@ -92,7 +92,7 @@ ask(Server, Change, Callers) ->
     Key = make_ref(),
     Until = supervisorring_time:now_ms() + ?REQUEST_MS,
     Call = #'$request'{key = Key, expires = Until, keep = Until, mode = false, request = Change},
-    Reply = gen_server:call(Server, supervisorring_server_call:wrap([], Callers, Call), infinity),
+    Reply = gen_server:call(Server, supervisorring_envelope:wrap([], Callers, Call), infinity),
     Server ! {'$forget', Key},
 
     case Reply of

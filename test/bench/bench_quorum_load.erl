@@ -70,9 +70,9 @@ each(Servers, Request) -> call_all([{Server, Request} || Server <- Servers]).
 
 call_all(Requests) ->
     Shares = maps:groups_from_list(fun({N, _}) -> N rem ?CALLERS end, lists:enumerate(Requests)),
-    Calls = [erpc:send_request(node(), fun() -> [call(To, What) || {_, {To, What}} <- Share] end)
-             || Share <- maps:values(Shares)],
-    lists:foreach(fun erpc:receive_response/1, Calls).
+    Call = fun(Share) -> [call(To, What) || {_, {To, What}} <- Share] end,
+    bench_servers:map_in_parallel(Call, maps:values(Shares)),
+    ok.
 
 %% Returns the rate. A transfer is complete when its payee has saved the credit. Only one server is
 %% polled at a time, so that the polling does not compete with the deliveries.

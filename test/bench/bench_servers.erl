@@ -3,7 +3,7 @@
 -behaviour(supervisorring_server).
 
 -export([supervise/0, each/3, memory/0]).
--export([small_servers/2, with_postgres/2, in_parallel/2, medians/1, stop/1]).
+-export([small_servers/2, with_postgres/2, in_parallel/2, map_in_parallel/2, medians/1, stop/1]).
 -export([init/1, handle_call/3]).
 
 -define(SUP, 'Elixir.BenchServers').

@@ -41,7 +41,7 @@ endforeach()
 
 # Each folder of ct/ has at least one of these.
 set(main_suites checkpoint child commands connected dist distributed_supervisor everyday exec
-  gen_serverring handoff_cpp messages mixed server server_habits shim two_languages)
+  gen_serverring handoff_cpp layers messages mixed server server_habits shim two_languages)
 # `make test-macos` runs the tests with the label `portable`.
 set(portable_suites ${main_suites} data_dir port quarantine)
 # It uses /dev/fd, which Linux has only through /proc.

@@ -13,6 +13,9 @@ if [ ! -d "$tools/elixir" ]; then
 fi
 
 export PATH="$tools/elixir/bin:$tools/29/lib/erlang/bin:$PATH"
+# Mix waits for its own build lock for ever if the kernel gives it the TCP port of a released one.
+# No two builds share a directory here.
+export MIX_OS_CONCURRENCY_LOCK=0
 elixir --version | grep 'Erlang/OTP 29'
 
 case $1 in

@@ -8,13 +8,13 @@ export HEX_OFFLINE = 1
 # `make test-tools` puts promtool here.
 export PATH := $(PATH):$(CURDIR)/_build/tools
 # Many BEAMs share few processors here, so their idle schedulers must not spin.
-test test-all test-releases check lint-new: \
+test test-all test-extra test-releases check lint-new: \
   export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
   newer-otp test-tutorials test-oracle app-package test-app-package test-example \
   release-binaries static-arm64 app-package-arm64 test-platforms test-arm64 test-macos \
-  test test-all tidy test-cpp test-erl test-elixir test-dependency test-packages \
+  test test-all test-extra tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim \
   clean uptime help configure-tests main-tests
 
@@ -112,7 +112,7 @@ check: build lint-tools ## run the quick checks and a few tests
 	@.ci/lint quick
 	@ctest --test-dir $(BUILD) -j $(SLOTS) --output-on-failure -R '^(unit.*|story|ringsim_replays)$$'
 	@test/ct/run.sh $(CHECK_SUITES:%=%_SUITE)
-	@echo "The quick checks passed. 'make test-all' runs all tests, and 'make lint' all checks."
+	@echo "The quick checks passed. 'make test-all' runs CI's tests, and 'make lint' all checks."
 
 # test/system_tests.cmake lists the tests with BEAM nodes, and explains the slots. A run ends with a
 # list of what has failed, or of what was skipped and why.
@@ -126,16 +126,22 @@ main-tests: setup erl configure-tests
 test: main-tests ## run the main tests, with fixed seeds
 	@$(CTEST) --label-exclude 'long|extra'
 
-# Those, and then the other suites, more seeds, the upgrades, the packages and dependent projects.
+# Those, and then the other suites, more seeds, the upgrades, and dependent projects.
 test-all: test build ## also run the long tests, and fresh seeds
 	@scripts/setup $(DOCS_TOOLS)
 	@$(CTEST) --label-regex long
+
+# CI has no time for these: more seeds, the deploys, the Debian packages, the last release's tests
+# and more on OTP 29. The suite for ARM64 needs `make test-arm64`.
+test-extra: build ## run the tests that test-all leaves out
+	@scripts/setup $(DOCS_TOOLS)
+	@$(CTEST) --label-regex extra -E arm64
 
 # PostgreSQL, Chromium, Node.js and promtool. The tests that need a missing one are skipped.
 test-tools: ## install the optional tools of the tests
 	@.ci/test-tools
 
-# With these, `make test-all` also runs suites, ExUnit and the shop on OTP 29, and upgrades to it.
+# With these, `make test-all` also runs suites and ExUnit on OTP 29, and upgrades to it.
 newer-otp: ## install OTP 27 and 29 for the tests
 	@.ci/newer-otp
 

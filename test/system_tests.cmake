@@ -1,6 +1,6 @@
 # The tests with real BEAM nodes. They use the application that `make erl` has built, so CTest runs
 # them only with `-C System`. Those with the label `long` are left to `make test-all`. Those with
-# the label `extra` are left to `make test-chaos`, `make test-deploys` and `make test-platforms`.
+# the label `extra` are left to `make test-extra` and `make test-platforms`.
 #
 # The Makefile gives CTest seven slots for every two CPUs. A test that computes takes three, one
 # that mostly waits for its nodes two, and a build at a low priority one.
@@ -46,8 +46,8 @@ set(main_suites checkpoint child commands connected dist distributed_supervisor 
 set(portable_suites ${main_suites} data_dir port quarantine)
 # It uses /dev/fd, which Linux has only through /proc.
 list(REMOVE_ITEM portable_suites commands)
-set(suites_on_otp_29 bystanders calls_in_moves checkpoint guest membership one_member server
-  server_habits)
+set(suites_on_otp_29 bystanders calls_in_moves checkpoint one_member server_habits)
+set(extra_suites_on_otp_29 guest membership server)
 
 sr_system_test(compile_suites COMMAND test/ct/compile.sh)
 set_tests_properties(compile_suites PROPERTIES FIXTURES_SETUP suites RUN_SERIAL TRUE COST 2000)
@@ -67,6 +67,10 @@ endforeach()
 set_tests_properties(mixed_SUITE messages_SUITE PROPERTIES COST 500)
 foreach(suite ${suites_on_otp_29})
   sr_system_test(${suite}_SUITE-29 LONG WAITS NEEDS suites
+    COMMAND test/ct/suite.sh ${suite}_SUITE-29)
+endforeach()
+foreach(suite ${extra_suites_on_otp_29})
+  sr_system_test(${suite}_SUITE-29 EXTRA WAITS NEEDS suites
     COMMAND test/ct/suite.sh ${suite}_SUITE-29)
 endforeach()
 
@@ -96,22 +100,23 @@ sr_chaos_test(chaos_first_seeds chaos LONG WITH SEED=428)
 sr_chaos_test(chaos_c_nodes chaos WITH SEED=1 SEEDS=2 POLICY=quorum EVENTS=kill_c_nodes)
 sr_chaos_test(chaos_next_seeds chaos EXTRA WITH SEED=429 SEEDS=4)
 sr_chaos_test(chaos_most_faults chaos EXTRA WITH SEED=433 SEEDS=9)
-sr_chaos_test(chaos_bank chaos LONG WITH SEED=2964 SEEDS=2 POLICY=quorum BANK=1)
+sr_chaos_test(chaos_bank chaos LONG WITH SEED=2964 POLICY=quorum BANK=1)
+sr_chaos_test(chaos_bank_more chaos EXTRA WITH SEED=2965 POLICY=quorum BANK=1)
 sr_chaos_test(chaos_postgres chaos EXTRA WITH SEED=104 SEEDS=2 STORE=postgres)
 sr_chaos_test(chaos_postgres_bank chaos LONG WITH SEED=106 STORE=postgres BANK=1)
 sr_chaos_test(chaos_postgres_bank_more chaos EXTRA WITH SEED=107 STORE=postgres BANK=1)
 sr_chaos_test(chaos_large_store chaos EXTRA
   WITH SEED=83 EVENTS=replace STATES=200000 KINDS=mixed_on_demand)
-sr_chaos_test(chaos_5100012 chaos LONG WITH SEED=5100012 STATES=0)
-sr_chaos_test(chaos_durable chaos LONG WITH CLASS=durable SEED=13 SEEDS=2 JOBS=2)
+sr_chaos_test(chaos_5100012 chaos EXTRA WITH SEED=5100012 STATES=0)
+sr_chaos_test(chaos_durable chaos EXTRA WITH CLASS=durable SEED=13 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_far chaos LONG WITH CLASS=durable SEED=15)
 sr_chaos_test(chaos_lasting chaos LONG WITH CLASS=lasting SEED=5 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_lasting_more chaos EXTRA WITH CLASS=lasting SEED=7 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_supervisor chaos LONG WITH CLASS=supervisor SEED=1 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_supervisor_more chaos EXTRA WITH CLASS=supervisor SEED=3 SEEDS=4 JOBS=2)
 sr_chaos_test(chaos_isolation chaos LONG WITH CLASS=isolation SEED=1)
-sr_chaos_test(chaos_slow_replies chaos LONG WITH CLASS=isolation EVENTS=slow_replies SEED=1)
-sr_chaos_test(chaos_deadly_activation chaos LONG WITH CLASS=isolation EVENTS=poison SEED=101)
+sr_chaos_test(chaos_slow_replies chaos EXTRA WITH CLASS=isolation EVENTS=slow_replies SEED=1)
+sr_chaos_test(chaos_deadly_activation chaos EXTRA WITH CLASS=isolation EVENTS=poison SEED=101)
 sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824)
 sr_chaos_test(deploys_with_more_faults chaos EXTRA WITH SEED=1825)
 sr_system_test(build_last_release LONG COMMAND .ci/in-background 5 test/releases/build.sh)
@@ -121,20 +126,20 @@ set_property(TEST removal_SUITE rows_SUITE runbook_SUITE
   APPEND PROPERTY FIXTURES_REQUIRED last_release)
 # `make test-upgrade` also runs it with PostgreSQL.
 sr_chaos_test(upgrade upgrade LONG NEEDS last_release WITH STORE=embedded)
-sr_system_test(deploys LONG LOCK checkout
+sr_system_test(deploys EXTRA LOCK checkout
   COMMAND SEED=1 REPLACEMENTS=14 STATES=2000 test/chaos/run.sh deploys)
 
 # ---- releases, packages and dependent projects -------------------------------------------------
 
 set(make make --no-print-directory -o setup -o erl -o priv JOBS=1)
 sr_system_test(released_programs LONG COMMAND test/releases/run.sh)
-sr_system_test(released_tests LONG LOCK checkout COMMAND test/releases/tests.sh --slice)
+sr_system_test(released_tests EXTRA LOCK checkout COMMAND test/releases/tests.sh --slice)
 sr_system_test(own_tools LONG COMMAND test/packages/own_tools.sh)
-sr_system_test(packages LONG LOCK checkout COMMAND ${make} test-packages)
+sr_system_test(packages EXTRA LOCK checkout COMMAND ${make} test-packages)
 sr_system_test(dependency LONG LOCK checkout COMMAND ${make} test-dependency)
 sr_system_test(app_package LONG LOCK checkout COMMAND ${make} test-app-package)
 sr_system_test(example LONG COMMAND ${make} test-example)
-sr_system_test(example-29 LONG COMMAND test/platforms/newest-elixir.sh shop)
+sr_system_test(example-29 EXTRA COMMAND test/platforms/newest-elixir.sh shop)
 
 # ---- benchmarks --------------------------------------------------------------------------------
 

@@ -6,7 +6,7 @@
 #   tests.sh PART...    `guides`, `elixir`, `servers`, `shop`, or a suite such as child_SUITE
 #   tests.sh --slice    runs `servers`, and each part in which a line has changed or gone since
 #
-# The slice is for CI, which runs the other parts anyway as today's tests.
+# The slice is for `make test-extra`. The other parts run anyway as today's tests.
 # shellcheck disable=SC2016,SC2317  # xargs calls the functions, and the backticks are Markdown.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

@@ -65,6 +65,8 @@ foreach(suite ${suites})
 endforeach()
 # The longest of the main suites would otherwise run alone at the end.
 set_tests_properties(mixed_SUITE messages_SUITE PROPERTIES COST 500)
+# `make uptime` also runs it with PostgreSQL.
+set_tests_properties(uptime_SUITE PROPERTIES ENVIRONMENT STORE=embedded)
 foreach(suite ${suites_on_otp_29})
   sr_system_test(${suite}_SUITE-29 LONG WAITS NEEDS suites
     COMMAND test/ct/suite.sh ${suite}_SUITE-29)

@@ -67,12 +67,12 @@ endforeach()
 set_tests_properties(mixed_SUITE messages_SUITE PROPERTIES COST 500)
 # `make uptime` also runs it with PostgreSQL.
 set_tests_properties(uptime_SUITE PROPERTIES ENVIRONMENT STORE=embedded)
-foreach(suite ${suites_on_otp_29})
-  sr_system_test(${suite}_SUITE-29 LONG WAITS NEEDS suites
-    COMMAND test/ct/suite.sh ${suite}_SUITE-29)
-endforeach()
-foreach(suite ${extra_suites_on_otp_29})
-  sr_system_test(${suite}_SUITE-29 EXTRA WAITS NEEDS suites
+foreach(suite ${suites_on_otp_29} ${extra_suites_on_otp_29})
+  set(length LONG)
+  if(suite IN_LIST extra_suites_on_otp_29)
+    set(length EXTRA)
+  endif()
+  sr_system_test(${suite}_SUITE-29 ${length} WAITS NEEDS suites
     COMMAND test/ct/suite.sh ${suite}_SUITE-29)
 endforeach()
 

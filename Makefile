@@ -128,7 +128,6 @@ test: main-tests ## run the main tests, with fixed seeds
 
 # Those, and then the other suites, more seeds, the upgrades, and dependent projects.
 test-all: test build ## also run the long tests, and fresh seeds
-	@scripts/setup $(DOCS_TOOLS)
 	@$(CTEST) --label-regex long
 
 # CI has no time for these: more seeds, the deploys, the Debian packages, the last release's tests

@@ -18,6 +18,8 @@ void ClusterMerge::tick(ProcessContext& context) {
     tell(context, each.first, each.second.message);
     return true;
   });
+  for (const auto& [node, body] : std::exchange(postponed_, {}))
+    (void)handle_offer(context, node, body);  // It has been decoded before.
   if (phase_ == Phase::erases) return;
   const auto older = views_.older_cluster();
   if (!older) {
@@ -96,7 +98,8 @@ Result<bool> ClusterMerge::handle_offer(ProcessContext& context, const Term& nod
   const bool is_last = page->is_last;
   states_.take(context, theirs, std::move(*page),
                [=, this](ProcessContext& in, const Term& result) {
-                 if (!result.is_atom("ok"))
+                 if (result.is_atom("wait")) postponed_[node] = body;
+                 else if (!result.is_atom("ok"))
                    in.log(LogLevel::warning,
                           "states of another cluster are not taken yet: " + to_text(result, 300));
                  else if (is_last) receipts_[node] = {receipt, records_.replica().clock()};

@@ -19,8 +19,8 @@ namespace supervisorring {
 
 class ClusterMerge final : public PeerTopic {
  public:
-  ClusterMerge(ViewDriver& views, ReplicaDriver& records, const PostBox& peer_box)
-      : views_(views), records_(records), peer_box_(peer_box), states_(records, views) {}
+  ClusterMerge(ViewDriver& views, ReplicaDriver& records, Store& store, const PostBox& peer_box)
+      : views_(views), records_(records), peer_box_(peer_box), states_(records, store, views) {}
 
   ForeignStates& states() { return states_; }
   const ForeignStates& states() const { return states_; }
@@ -57,6 +57,7 @@ class ClusterMerge final : public PeerTopic {
   Instant offered_at_;
   bool has_damage_ = false;
   std::map<Term, Receipt, Precedes> receipts_;
+  std::map<Term, Term, Precedes> postponed_;  // offers that wait for a higher view, by their nodes
 };
 
 }  // namespace supervisorring

@@ -12,6 +12,9 @@ namespace supervisorring {
 namespace {
 
 constexpr std::size_t kForeignPageRecords = 500, kForeignPageBytes = 1 << 20;
+// The younger cluster goes on in new views while its members yield one by one. It takes far fewer
+// than this, so its last epochs stay below those that the older cluster issues meanwhile.
+constexpr std::int64_t kViewsOfYielding = 256;
 
 Term cluster_term(ClusterId cluster) { return integer(static_cast<std::int64_t>(cluster)); }
 Term displaced_supervisor() { return atom("$displaced"); }
@@ -52,7 +55,7 @@ Result<store::Page> ForeignStates::read_page(const store::Key& from) const {
   for (const store::RecordPtr& head : *heads) {
     if (head->key < page.next || bytes >= kForeignPageBytes) continue;
     for (const store::RecordPtr& record : replica.group(head->key.name))
-      if (has_state(*record))
+      if (has_state(*record) || (record->key.part == kEpochPart && !record->versions.empty()))
         bytes += page.records.emplace_back(replica.load(*record)).loaded_bytes();
     page.next = {head->key.name + '\0', {}};
   }
@@ -113,9 +116,30 @@ void ForeignStates::note_taken(ProcessContext& context, ClusterId cluster,
   put(context, merged_name(cluster), {{"", {.value = store::Value::of(bytes)}}}, Fences::no);
 }
 
-void ForeignStates::settle(ProcessContext& context, ClusterId cluster, const Children& children) {
+store::Clock ForeignStates::known_of(ClusterId cluster) const {
   store::Clock known = taken_from(cluster);
   known.raise(records_.replica().clock());
+  return known;
+}
+
+// The holder finds that it is outranked, and hands off to a fresh instance. A child that does not
+// run here gets the record too, since this cluster may yet yield to a third one.
+void ForeignStates::outrank(ProcessContext& context, ClusterId cluster, const Epochs& epochs) {
+  const store::Clock known = known_of(cluster);
+  for (const auto& [name, theirs] : epochs) {
+    const store::Key key{name, kEpochPart};
+    if (known.covers(theirs.dot) ||
+        highest_epoch(records_.replica().find(key)->versions) > theirs.epoch)
+      continue;
+
+    const store::Write::State claim{epoch_of_claims(views_.view()->number)};
+    if (const auto dot = records_.write_for_holder(context, {key, claim}); !dot)
+      throw Error{dot.error()};
+  }
+}
+
+void ForeignStates::settle(ProcessContext& context, ClusterId cluster, const Children& children) {
+  const store::Clock known = known_of(cluster);
   const auto is_known = [&](const auto& part) { return known.covers(part.second.dot); };
   std::vector<store::Key> displaced;
   for (const auto& [name, theirs] : children) {
@@ -158,19 +182,34 @@ void ForeignStates::commit(ProcessContext& context, std::function<Term(ProcessCo
 // The second round displaces the states that have lost against a holder's first write.
 void ForeignStates::take(ProcessContext& context, ClusterId from, store::Page page, Answer then) {
   const auto children = std::make_shared<Children>();
-  for (const store::Record& record : page.records)
+  const auto epochs = std::make_shared<Epochs>();
+  Epoch highest = Epoch::none;
+  for (const store::Record& record : page.records) {
     if (const store::Version* const version = state_in(record); version && version->is_loaded())
       (*children)[record.key.name][record.key.part] = whole_version(*version);
-  const auto round = [this, from, children, clock = std::move(page.clock)](ProcessContext& in) {
+    if (record.key.part != kEpochPart || record.versions.empty()) continue;
+    (*epochs)[record.key.name] = *to_restore(record.versions, {}, Consistency::fenced);
+    highest = std::max(highest, highest_epoch(record.versions));
+  }
+  if (view_of(highest) >= ViewNumber{kMaxViewNumber / 2})
+    return then(context, error_answer(binary("an epoch is out of range")));
+
+  const auto round = [=, this, clock = std::move(page.clock)](ProcessContext& in) {
+    outrank(in, from, *epochs);
     settle(in, from, *children);
     note_taken(in, from, clock);
     return atom("ok");
   };
-  commit(context, round,
-         [this, round, then = std::move(then)](ProcessContext& in, const Term& result) {
-           if (result.is_atom("ok")) commit(in, round, then);
-           else then(in, result);
-         });
+  const auto both_rounds = [=, this](ProcessContext& in, const Term& reserved) {
+    if (!reserved.is_atom("ok")) return then(in, reserved);
+    commit(in, round, [=, this](ProcessContext& later, const Term& result) {
+      if (result.is_atom("ok")) commit(later, round, then);
+      else then(later, result);
+    });
+  };
+  if (epochs->empty()) return both_rounds(context, atom("ok"));
+  store_.reserve_epochs(context, first_epoch(view_of(highest) + kViewsOfYielding),
+                        answer_as_term(both_rounds));
 }
 
 Term ForeignStates::act(ProcessContext& context, DisplacedAction action,

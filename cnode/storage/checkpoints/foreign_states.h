@@ -5,11 +5,15 @@
 // that of the child {Cluster, Supervisor, Id} of the supervisor '$displaced'. Taking a page twice
 // changes nothing. The child Cluster of '$merged' records what has been taken, so that a member
 // that comes late brings back nothing that has changed since.
+//
+// The pages also have the children's epochs. The older cluster first moves to a view above these,
+// and then replaces each of its instances whose epoch is not higher.
 #pragma once
 
 #include "cluster/views/view_record.h"
 #include "storage/checkpoints/replica_driver.h"
 #include "storage/interface/keys.h"
+#include "storage/interface/store.h"
 
 namespace supervisorring {
 
@@ -18,13 +22,14 @@ enum class DisplacedAction : std::uint8_t { list, swap, drop };
 class ForeignStates {
  public:
   using Answer = TermAnswer;
-  ForeignStates(ReplicaDriver& records, const CurrentView& views)
-      : records_(records), views_(views) {}
+  ForeignStates(ReplicaDriver& records, Store& store, const CurrentView& views)
+      : records_(records), store_(store), views_(views) {}
 
-  // Returns the loaded states of some children, each with all its parts. Only `records`, `next` and
-  // `is_last` are set.
+  // Returns the loaded states of some children, each with all its parts and its epoch. Only
+  // `records`, `next` and `is_last` are set.
   Result<store::Page> read_page(const store::Key& from) const;
   // Answers ok once the states have committed. `clock` is what the pages up to this one cover.
+  // Answers wait if it has asked for a higher view, in which the page has to be given again.
   void take(ProcessContext&, ClusterId from, store::Page, Answer);
 
   // Acts on a page of the displaced states, or only on those of one child. The first cursor is "".
@@ -37,6 +42,8 @@ class ForeignStates {
   // A child's loaded states, by their parts.
   using Parts = std::map<std::string, store::Version>;
   using Children = std::map<std::string, Parts>;  // by their names
+  // The last claim of each child's epoch, by the child's name.
+  using Epochs = std::map<std::string, store::Version>;
   enum class Fences : bool { no, yes };
 
   // These throw Error.
@@ -44,13 +51,16 @@ class ForeignStates {
   void put(ProcessContext&, const std::string& name, const Parts&, Fences);
   store::Clock taken_from(ClusterId) const;
   void note_taken(ProcessContext&, ClusterId, const store::Clock&);
+  store::Clock known_of(ClusterId) const;
   void settle(ProcessContext&, ClusterId, const Children&);
+  void outrank(ProcessContext&, ClusterId, const Epochs&);
   Term act(ProcessContext&, DisplacedAction, const std::optional<ChildKey>&, const store::Key&);
 
   // Runs `work` after a barrier, and answers with its result when its writes have committed.
   void commit(ProcessContext&, std::function<Term(ProcessContext&)> work, Answer);
 
   ReplicaDriver& records_;
+  Store& store_;
   const CurrentView& views_;
 };
 

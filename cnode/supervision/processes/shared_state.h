@@ -90,7 +90,7 @@ struct SupervisionState {
   ChildFaults faults{ring, supervisors};
   Stores stores;
   std::optional<DatabaseWatch> database_watch;
-  ClusterMerge merge{views, stores.records, peer_box};
+  ClusterMerge merge{views, stores.records, stores.checkpoints, peer_box};
   LinkWatch links{settings, peers, views, stores};
   Availability availability{ring, views, connected, stores, links};
   // They are not owned. A member has to hear of the views before it hears of the maps.

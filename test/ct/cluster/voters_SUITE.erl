@@ -18,7 +18,8 @@ all() ->
     [a_lost_quorum_is_explained_and_forced_through_a_new_node,
      a_moved_directory_votes_and_its_copy_does_not, the_older_cluster_keeps_its_states,
      empty_nodes_wait_for_the_bootstrap, a_lone_node_keeps_its_data_under_a_new_name,
-     a_c_node_names_the_cause_to_its_callers, displaced_states_are_restored].
+     a_c_node_names_the_cause_to_its_callers, displaced_states_are_restored,
+     epochs_exceed_those_of_the_younger_cluster].
 
 a_lost_quorum_is_explained_and_forced_through_a_new_node(_Config) ->
     [A, B, C] = ring(["a", "b", "c"], ?README),
@@ -71,6 +72,28 @@ the_older_cluster_keeps_its_states(_Config) ->
     {0, Dropped} = command(Node, ["displaced", "--drop"]),
     ?assert(has(Dropped, "pool 2: .*count => 1000")),
     ?assertEqual({false, [1000, 2, 3]}, {status(Old, displaced), Values()}).
+
+epochs_exceed_those_of_the_younger_cluster(_Config) ->
+    Ids = lists:seq(1, 12),
+    Found = fun(Name, Above) ->
+        Member = embedded_kit:boot(Name, [], (?README)#{cluster_size := 1}),
+        server_kit:supervise(Member, [{name, pool}]),
+        await_ready(Member),
+        Reserve = fun() -> supervisorring:store({reserve, Above}) end,
+        eventually(fun() -> in(Member, Reserve) end, ok, 10000),
+        [{ok, _} = in(Member, fun() -> supervisorring:start_child(pool, saving_child:spec(Id)) end)
+         || Id <- Ids],
+        Member
+    end,
+    Epochs = fun(Member) -> [call(Member, Id, epoch) || Id <- Ids] end,
+    #{node := Node} = Old = Found("x", 0),
+    New = Found("a", 1000000),
+    ?assert(lists:max(Epochs(Old)) < lists:min(Epochs(New))),
+    Highest = lists:max(Epochs(New)),
+
+    true = in(New, fun() -> net_kernel:connect_node(Node) end),
+    server_kit:await_owners(New, pool, ["a", "x"]),
+    eventually(fun() -> [Epoch || Epoch <- Epochs(Old), Epoch =< Highest] end, [], 20000).
 
 displaced_states_are_restored(_Config) ->
     [#{node := Node} = Lone] = ring(["a"], (?README)#{cluster_size := 1}),

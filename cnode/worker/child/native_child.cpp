@@ -442,15 +442,19 @@ void NativeChild::perform(ProcessContext& context, const action::KeepFile& file)
   else context.persist(name, Bytes(file.content.bytes()));
 }
 
-// An instance keeps its first epoch.
+// An instance has one epoch, so the requests that arrive during its claim share that claim.
 void NativeChild::perform(ProcessContext& context, const action::ClaimEpoch& claim) {
-  const auto answer = [this, claim](ProcessContext& own, const Term& result) {
+  if (rare().number > 0) return answering(claim.request)(context, {true, integer(rare().number)});
+  rare().epoch_requests.push_back(claim.request);
+  if (rare().epoch_requests.size() > 1) return;
+
+  const auto answer = [this](ProcessContext& own, const Term& result) {
     const bool has_epoch = result.is_tagged("ok", 2);
     if (has_epoch) rare().number = result[1].to_int64();
-    answering(claim.request)(own, {has_epoch, result[1]});
+    for (const RequestId request : std::exchange(rare().epoch_requests, {}))
+      answering(request)(own, {has_epoch, result[1]});
   };
-  if (rare().number > 0) answer(context, tuple(atom("ok"), integer(rare().number)));
-  else runtime_.claim_epoch(context, strand_->child().supervisor, answer_as_term(answer));
+  runtime_.claim_epoch(context, strand_->child().supervisor, answer_as_term(answer));
 }
 
 void NativeChild::perform(ProcessContext& context, const action::Checkpoint& checkpoint) {

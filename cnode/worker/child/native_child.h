@@ -191,6 +191,8 @@ class NativeChild : public MailboxProcess {
     std::unordered_map<Term, Term> stream_monitors, streams_by_monitor;  // of the open streams
     std::unique_ptr<Memberships> memberships;
     std::list<ChildAction> to_global;  // the name of the first is being looked up
+    // These wait for the claim of `number`.
+    std::vector<RequestId> epoch_requests;
   };
   ServerFront* server() const { return rare_ ? rare_->server.get() : nullptr; }
   Rare& rare() {

@@ -27,6 +27,24 @@ sim::SimClusterOptions options_for(Kind kind) {
   return options;
 }
 
+TEST(TheEpochOfACppInstance, IsTheSameForRequestsThatOverlap) {
+  const std::string name = "a@h1", id = "c1";
+  sim::SimCluster cluster(options_for(Kind::c_node));
+  cluster.start(name);
+  cluster.advance(seconds(5));
+
+  std::vector<Term> epochs;
+  const auto answered = [&](ProcessContext&, const CallResult& answer) {
+    epochs.push_back(answer.value);
+  };
+  cluster.network().run(name, [&](ProcessContext& context) {
+    for (int count = 0; count < 3; ++count)
+      sim::SimCluster::call_by_id(context, id, atom("epoch"), answered);
+  });
+  cluster.advance(seconds(1));
+  EXPECT_EQ(epochs, std::vector(3, cluster.ask(name, id, atom("epoch")).value()));
+}
+
 class TwoClusters {
  public:
   TwoClusters(Kind kind, ViewNumber older_view) : cluster(options_for(kind)) {

@@ -148,7 +148,7 @@ void export_records(ProcessContext& context, const BackupParts& parts, const Ter
 void reserve_epochs(ProcessContext& context, const BackupParts& parts, const Term& number,
                     const RpcDone& done) {
   const Epoch epoch{number.as_int64().value_or(-1)};
-  if (epoch < Epoch::none || view_of(epoch) >= ViewNumber{kMaxViewNumber / 2})
+  if (!may_be_reserved(epoch))
     return done(not_done("expected an epoch, got " + to_text(number, 100)));
   parts.stores.store.reserve_epochs(context, epoch, answer_as_term(to_operator(done)));
 }

@@ -41,6 +41,10 @@ constexpr Epoch first_epoch(ViewNumber view) {
 constexpr ViewNumber view_of(Epoch epoch) {
   return ViewNumber{static_cast<std::int64_t>(epoch) / kEpochsInView};
 }
+// An epoch from outside the cluster has to leave room for the views that follow it.
+constexpr bool may_be_reserved(Epoch epoch) {
+  return epoch >= Epoch::none && view_of(epoch) < ViewNumber{kMaxViewNumber / 2};
+}
 
 // Names a member's data, whatever the node is called. It is drawn at random.
 enum class ReplicaId : std::int64_t { none = 0 };

@@ -28,6 +28,12 @@ const store::Version* state_in(const store::Record& record) {
   return version != nullptr && version->value ? version : nullptr;
 }
 
+// Returns the last claim, if the record is that of a child's epoch.
+const store::Version* epoch_in(const store::Record& record) {
+  if (record.key.part != kEpochPart) return nullptr;
+  return to_restore(record.versions, {}, Consistency::fenced);
+}
+
 bool have_same_values(const auto& some, const auto& others) {
   return std::ranges::equal(some, others, [](const auto& one, const auto& other) {
     return one.first == other.first && one.second.value == other.second.value;
@@ -55,7 +61,7 @@ Result<store::Page> ForeignStates::read_page(const store::Key& from) const {
   for (const store::RecordPtr& head : *heads) {
     if (head->key < page.next || bytes >= kForeignPageBytes) continue;
     for (const store::RecordPtr& record : replica.group(head->key.name))
-      if (has_state(*record) || (record->key.part == kEpochPart && !record->versions.empty()))
+      if (has_state(*record) || epoch_in(*record) != nullptr)
         bytes += page.records.emplace_back(replica.load(*record)).loaded_bytes();
     page.next = {head->key.name + '\0', {}};
   }
@@ -116,16 +122,10 @@ void ForeignStates::note_taken(ProcessContext& context, ClusterId cluster,
   put(context, merged_name(cluster), {{"", {.value = store::Value::of(bytes)}}}, Fences::no);
 }
 
-store::Clock ForeignStates::known_of(ClusterId cluster) const {
-  store::Clock known = taken_from(cluster);
-  known.raise(records_.replica().clock());
-  return known;
-}
-
 // The holder finds that it is outranked, and hands off to a fresh instance. A child that does not
 // run here gets the record too, since this cluster may yet yield to a third one.
-void ForeignStates::outrank(ProcessContext& context, ClusterId cluster, const Epochs& epochs) {
-  const store::Clock known = known_of(cluster);
+void ForeignStates::outrank(ProcessContext& context, const store::Clock& known,
+                            const Epochs& epochs) {
   for (const auto& [name, theirs] : epochs) {
     const store::Key key{name, kEpochPart};
     if (known.covers(theirs.dot) ||
@@ -138,8 +138,8 @@ void ForeignStates::outrank(ProcessContext& context, ClusterId cluster, const Ep
   }
 }
 
-void ForeignStates::settle(ProcessContext& context, ClusterId cluster, const Children& children) {
-  const store::Clock known = known_of(cluster);
+void ForeignStates::settle(ProcessContext& context, ClusterId cluster, const store::Clock& known,
+                           const Children& children) {
   const auto is_known = [&](const auto& part) { return known.covers(part.second.dot); };
   std::vector<store::Key> displaced;
   for (const auto& [name, theirs] : children) {
@@ -187,16 +187,19 @@ void ForeignStates::take(ProcessContext& context, ClusterId from, store::Page pa
   for (const store::Record& record : page.records) {
     if (const store::Version* const version = state_in(record); version && version->is_loaded())
       (*children)[record.key.name][record.key.part] = whole_version(*version);
-    if (record.key.part != kEpochPart || record.versions.empty()) continue;
-    (*epochs)[record.key.name] = *to_restore(record.versions, {}, Consistency::fenced);
-    highest = std::max(highest, highest_epoch(record.versions));
+    if (const store::Version* const claim = epoch_in(record)) {
+      (*epochs)[record.key.name] = *claim;
+      highest = std::max(highest, claim->epoch);
+    }
   }
-  if (view_of(highest) >= ViewNumber{kMaxViewNumber / 2})
+  if (!may_be_reserved(highest))
     return then(context, error_answer(binary("an epoch is out of range")));
 
   const auto round = [=, this, clock = std::move(page.clock)](ProcessContext& in) {
-    outrank(in, from, *epochs);
-    settle(in, from, *children);
+    store::Clock known = taken_from(from);
+    known.raise(records_.replica().clock());
+    outrank(in, known, *epochs);
+    settle(in, from, known, *children);
     note_taken(in, from, clock);
     return atom("ok");
   };

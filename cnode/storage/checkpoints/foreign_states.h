@@ -51,9 +51,9 @@ class ForeignStates {
   void put(ProcessContext&, const std::string& name, const Parts&, Fences);
   store::Clock taken_from(ClusterId) const;
   void note_taken(ProcessContext&, ClusterId, const store::Clock&);
-  store::Clock known_of(ClusterId) const;
-  void settle(ProcessContext&, ClusterId, const Children&);
-  void outrank(ProcessContext&, ClusterId, const Epochs&);
+  // These two leave out the versions that `known` covers.
+  void settle(ProcessContext&, ClusterId, const store::Clock& known, const Children&);
+  void outrank(ProcessContext&, const store::Clock& known, const Epochs&);
   Term act(ProcessContext&, DisplacedAction, const std::optional<ChildKey>&, const store::Key&);
 
   // Runs `work` after a barrier, and answers with its result when its writes have committed.

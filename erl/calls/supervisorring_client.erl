@@ -181,7 +181,7 @@ call_if_serving(Member, {Kind, _}, Function, Args) ->
             erpc:call(Member, supervisorring, Function, Args)
     end.
 
-%% Release 0.6 lacks the function. The request itself shows any other trouble.
+%% The request itself shows any other trouble.
 check_serving(Member) ->
     Serves = try erpc:call(Member, supervisorring, is_serving, [], ?SERVING_CHECK_MS)
              catch _:_ -> unknown

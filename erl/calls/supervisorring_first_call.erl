@@ -19,7 +19,7 @@
 call(Owner, Age, {Sup, Id} = Key, Request, Timeout) ->
     Args = [Key, Request, self(), supervisorring_places:borrower(), Timeout],
     Relay = fun() ->
-        %% Release 0.6 would search its code path for this module at every call, but has that one.
+        %% C nodes serve the function under this name too.
         Sent = erpc:send_request(Owner, supervisorring_call, relay, [Args]),
         case Age =:= fresh orelse supervisorring_owners:find(Sup, Id, Timeout) =:= Owner of
             true -> erpc:receive_response(Sent);
@@ -33,6 +33,7 @@ call(Owner, Age, {Sup, Id} = Key, Request, Timeout) ->
             supervisorring_owners:distrust(Sup),
             exit({Why, {supervisorring, call, []}})
     catch
+        %% A legacy node lacks the function.
         error:{exception, undef, _} -> {unsent, no_relay};
         %% No process was spawned. The request by itself shows why.
         error:{erpc, Refusal} when Refusal =/= noconnection -> {unsent, no_relay};

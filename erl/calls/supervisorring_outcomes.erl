@@ -114,7 +114,7 @@ report(Sup, Answers, Children) ->
                          reason = Reason} <- Children, Failures + Answered > 0],
     send(Sup, {lists:sum(Answers), Entries}).
 
-%% No member may be within reach, and those of release 0.6 lack the function.
+%% No member may be within reach.
 -spec send(supervisorring:sup(), report()) -> ok.
 send(_Sup, {0, []}) ->
     ok;

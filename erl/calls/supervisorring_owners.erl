@@ -74,7 +74,7 @@ renew(Sup, Timeout) ->
     catch error:badarg -> false
     end.
 
-%% Release 0.6 lacks the function. Any other trouble shows in the lookup that follows.
+%% Any trouble shows in the lookup that follows.
 ask(none, _Sup, _Timeout) ->
     undecided;
 ask({ok, Member}, Sup, Timeout) ->

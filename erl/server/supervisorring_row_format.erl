@@ -9,8 +9,8 @@
 %% Names sort as their keys do.
 -type name() :: binary().
 -type side() :: first | last.
-%% A server asks `replace' before it saves a row. A range has the names from From, and below End.
--type query() :: {names | replace, [name()]}
+%% A range has the names from From, and below End.
+-type query() :: {names, [name()]}
                | {side(), Count :: pos_integer(), From :: name(), End :: name()}.
 -export_type([collection/0, key/0, name/0, side/0, query/0]).
 

@@ -48,7 +48,7 @@ view(Query, #table{bytes = Bytes, writing = Writing, unsaved = Unsaved}) ->
 
 %% Returns the edits that may affect the answer to that query.
 -spec select(supervisorring_row_format:query(), edits()) -> edits().
-select({_Kind, Names}, Edits) ->
+select({names, Names}, Edits) ->
     maps:with(Names, Edits);
 select({_Side, _Count, From, End}, Edits) ->
     maps:filter(fun(Name, _Edit) -> From =< Name andalso Name < End end, Edits).

@@ -58,8 +58,7 @@ take_change() ->
 
 bytes_after(Edits, Rows) ->
     Put = [Row || {_, Bytes} = Row <- maps:to_list(Edits), Bytes =/= erase],
-    Kind = case Put of [] -> names; _ -> replace end,
-    {Before, Old} = find(Kind, maps:keys(Edits), Rows),
+    {Before, Old} = find(maps:keys(Edits), Rows),
 
     %% Only an edit of the database by hand can make the rows larger than their record says.
     After = max(0, Before - cost(Old)) + cost(Put),
@@ -100,7 +99,7 @@ cost_of_edit(Name, Bytes) -> ?FORMAT:cost(Name, Bytes).
 -spec get(collection(), key(), Default :: term()) -> term().
 get(Collection, Key, Default) ->
     Rows = rows(get_row),
-    case find(names, [?FORMAT:name(Collection, Key)], Rows) of
+    case find([?FORMAT:name(Collection, Key)], Rows) of
         {_Size, [{_Name, Bytes}]} -> value(Collection, Bytes, Rows);
         {_Size, []} -> Default
     end.
@@ -161,12 +160,11 @@ bad_option(Bad) ->
 %% Reading
 
 %% Returns the size of all rows before this callback, and the rows of those names.
-find(Kind, Names, Rows) ->
-    #{bytes := Size, stored := Stored, edits := Edits} = view({Kind, Names}, Rows),
-    Unknown = [Name || Stored =:= some, Name <- Names, not is_map_key(Name, Edits)],
-    case {Kind, Unknown} of
-        {names, []} -> {Size, overlay([], Edits, first)};
-        _ -> {Size, overlay(read({Kind, Unknown}, Rows), Edits, first)}
+find(Names, Rows) ->
+    #{bytes := Size, stored := Stored, edits := Edits} = view({names, Names}, Rows),
+    case [Name || Stored =:= some, Name <- Names, not is_map_key(Name, Edits)] of
+        [] -> {Size, overlay([], Edits, first)};
+        Unknown -> {Size, overlay(read({names, Unknown}, Rows), Edits, first)}
     end.
 
 %% Returns the rows in the order of their distance from the range's side.

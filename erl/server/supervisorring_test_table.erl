@@ -25,7 +25,7 @@ restore(Table, Module) ->
 
 -spec read_rows(ets:table(), supervisorring_row_format:query()) ->
           [supervisorring_checkpoint:side_row()].
-read_rows(Table, {_Kind, Names}) ->
+read_rows(Table, {names, Names}) ->
     [{Name, Due, Bytes}
      || Name <- lists:sort(Names), {_, Due, Bytes} <- ets:lookup(Table, key(Name))];
 read_rows(Table, {first, Count, From, End}) ->

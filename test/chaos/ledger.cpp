@@ -8,33 +8,17 @@
 #include <cstdlib>
 #include <thread>
 
-#include "journal.h"
-#include "supervisorring/worker.h"
-
-// The upgrade test also compiles this file with the headers of a release that has no actors.
-#if __has_include("supervisorring/actor.h")
 #include "account.h"
-#define CHAOS_HAS_ACTORS
-#endif
-#if __has_include("supervisorring/durable.h")
-#include "pulse.h"
-#define CHAOS_HAS_PULSES
-#endif
-#ifndef CHAOS_WITHOUT_ROWS
 #include "bank.h"
-#endif
+#include "journal.h"
+#include "pulse.h"
+#include "supervisorring/worker.h"
 
 using namespace supervisorring;
 
 namespace {
 
-#ifdef CHAOS_HAS_ACTORS
-using Base = ActorBase;
-#else
-using Base = GenServer;
-#endif
-
-class Ledger : public Base {
+class Ledger : public ActorBase {
  public:
   ~Ledger() override {
     if (!instance_.is_nil()) record("exit", {{atom("reason"), exit_reason_}});
@@ -117,7 +101,6 @@ class Ledger : public Base {
   }
   Term state() const { return tuple(atom("state"), instance_, Term::list(values_)); }
 
-#ifdef CHAOS_HAS_ACTORS
   // It is suspended both before and after its change.
   Task<> append_in_coroutine(Term value, From from) {
     co_await delay(duration("defer_ms") / 10);
@@ -126,16 +109,13 @@ class Ledger : public Base {
     co_await delay(duration("defer_ms") / 10);
     reply(from, state());
   }
-#endif
 
   CallReaction handle_append(const Term& value, const From& from) {
-#ifdef CHAOS_HAS_ACTORS
     // Half of the children have this trait, which means nothing else in C++.
     if (has("exits_on_error")) {
       run(append_in_coroutine(value, from));
       return noreply();
     }
-#endif
     append(value);
     if (has("checkpoint")) return reply(state()).after_checkpoint();
     if (duration("defer_ms").count() == 0) return reply(state());
@@ -182,13 +162,7 @@ SUPERVISORRING_WORKERS(registry) {
   registry.add<Ledger>("Elixir.Chaos.Plain", {.own_thread = true});
   registry.add<Ledger>("Elixir.Chaos.Migrating", {.own_thread = true});
   registry.add<MergingLedger>("Elixir.Chaos.Merging", {.own_thread = true});
-#ifdef CHAOS_HAS_ACTORS
   registry.add<chaos::Account>("Elixir.Chaos.Account");
-#endif
-#ifndef CHAOS_WITHOUT_ROWS
   registry.add<chaos::BankAccount>("Elixir.Chaos.Bank");
-#endif
-#ifdef CHAOS_HAS_PULSES
   registry.add<chaos::Pulse>("Elixir.Chaos.Pulse");
-#endif
 }

@@ -58,10 +58,7 @@ compile_workers() {
     exit 2
   fi
   sources=$(digest "$here/$2.cpp" "$here"/*.h "$1"/cnode/include/supervisorring/*.h)
-  # The bank needs rows, which releases before 0.7 lack.
-  rows=WITH_ROWS
-  grep -qs put_row "$1/cnode/include/supervisorring/durable.h" || rows=WITHOUT_ROWS
-  compile "$2" "$sources.so" -fPIC -shared -I"$1/cnode/include" -D"CHAOS_$rows"
+  compile "$2" "$sources.so" -fPIC -shared -I"$1/cnode/include"
 }
 
 # Runs a command of Chaos.CLI.

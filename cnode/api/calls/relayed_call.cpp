@@ -62,7 +62,7 @@ void activate_and_call(ProcessContext& context, const RelayArguments& relayed,
 }
 
 RelayOutcome outcome_of_failed_relay(const Term& failure) {
-  // Release 0.6 lacks the function.
+  // A legacy node lacks the function.
   if (failure.is_tagged("exception", 3) && failure[1].is_atom("undef")) return {};
 
   Term reason = failure.is_tuple() && failure.size() > 1 ? failure[1] : failure;

@@ -21,8 +21,7 @@ TermAnswer to_operator(const RpcDone& done) {
 }
 
 using BackupStep = BackupSteps::Step;
-// Release 0.6 expects a number.
-const Term kNoArgument = integer(0);
+const Term kNoArgument;
 
 Term try_again(const std::string& why) { return tuple(atom("wait"), Term::binary(why)); }
 

@@ -13,9 +13,8 @@
 namespace supervisorring {
 namespace {
 
-constexpr std::array kBackupStepNames{"ping",   "hold",   "release", "pause", "stay_paused",
-                                      "resume", "settle", "start",   "quiet", "stop_servers"};
-constexpr const char* kStopsServersEntry = "stops_servers";
+constexpr std::array kBackupStepNames{"ping",   "hold",  "release", "pause",       "resume",
+                                      "settle", "start", "quiet",   "stop_servers"};
 constexpr Duration kBackupStepTimeout = std::chrono::seconds(3);
 constexpr Duration kDeliveryPauseLasts = std::chrono::seconds(20);
 
@@ -40,11 +39,9 @@ void BackupSteps::ask_all(ProcessContext& context, Step step, const Term& argume
   NodeSet awaited = parts_.views.view() ? parts_.views.view()->nodes() : NodeSet{};
   awaited.insert(self);
   const auto round = static_cast<std::int64_t>(context.random() >> 8) | 1;
-  for (const auto& [node, stops_servers] : connected_) {
-    if (step == Step::stop_servers && !stops_servers) awaited.erase(node);
-    else if (awaited.contains(node) || parts_.ring.is_up(node))
+  for (const Term& node : connected_)
+    if (awaited.contains(node) || parts_.ring.is_up(node))
       send_step(context, node, round, step, argument);
-  }
   rounds_[round] = {std::move(awaited), context.time().now + kBackupStepTimeout, std::move(then)};
   take(context, step, argument, [this, round, self](ProcessContext& in, bool is_taken) {
     answered(in, round, self, is_taken);
@@ -80,8 +77,7 @@ void BackupSteps::take(ProcessContext& context, Step step, const Term& argument,
     case Step::ping: break;
     case Step::hold: holds_[number] = now + kLongestHold; break;
     case Step::release: holds_.erase(number); break;
-    case Step::pause:
-    case Step::stay_paused: parts_.pause.expect_until(now + kDeliveryPauseLasts); break;
+    case Step::pause: parts_.pause.expect_until(now + kDeliveryPauseLasts); break;
     case Step::resume: parts_.pause.expect_until({}); break;
     case Step::stop_servers: stop_servers(context, argument); break;
     case Step::settle:
@@ -139,13 +135,9 @@ bool BackupSteps::has_started() const {
 
 // ---- inputs ----------------------------------------------------------------------------------
 
-std::optional<Term::Pair> BackupSteps::entry() const {
-  return Term::Pair{atom(kStopsServersEntry), Term::boolean(true)};
-}
-
 Result<bool> BackupSteps::on_hello(ProcessContext& /*context*/, const Term& node,
-                                   const Term& entries) {
-  connected_[node] = entries.find(kStopsServersEntry) != nullptr;
+                                   const Term& /*entries*/) {
+  connected_.insert(node);
   return true;
 }
 

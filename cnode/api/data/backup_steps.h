@@ -22,10 +22,9 @@ class BackupSteps final : public PeerTopic {
  public:
   enum class Step : std::uint8_t {
     ping,
-    hold,         // Acknowledge no write. The argument names the hold.
-    release,      // The argument is the same.
-    pause,        // Abandon the deliveries, since a restore has set the pause.
-    stay_paused,  // Release 0.6 repeats this instead of setting the pause.
+    hold,     // Acknowledge no write. The argument names the hold.
+    release,  // The argument is the same.
+    pause,    // Abandon the deliveries, since a restore has set the pause.
     resume,
     settle,        // Is a view after the argument active, and has every stale instance ended?
     start,         // Have all children been started?
@@ -44,7 +43,6 @@ class BackupSteps final : public PeerTopic {
   // The hook runs at the end of a restore through any member.
   void on_restored(ProcessWork hook) { on_restored_ = std::move(hook); }
 
-  std::optional<Term::Pair> entry() const override;
   Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override { connected_.erase(node); }
@@ -68,8 +66,7 @@ class BackupSteps final : public PeerTopic {
   bool has_started() const;
 
   const BackupParts parts_;
-  // It tells of each connected member whether that knows `stop_servers`, which release 0.6 lacks.
-  std::map<Term, bool, Precedes> connected_;
+  NodeSet connected_;
   std::map<std::int64_t, Round> rounds_;
   std::map<std::int64_t, Instant> holds_;
   ProcessWork on_restored_;

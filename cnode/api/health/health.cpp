@@ -386,10 +386,9 @@ void HealthAssessment::check_deliveries(const StatusPart& supervisor) {
   const StatusPart servers = supervisor["servers"];
   if (status_["paused"].is() || servers["pending_messages"].term == integer(0)) return;
 
-  // Release 0.6 does not count the stalled ones.
   const StatusPart stalled = servers["stalled_messages"], overdue = servers["overdue_messages"];
   const std::string name = supervisor["name"].name(), error = servers["delivery_error"].text();
-  if (error.empty() && (stalled.term.is_nil() ? overdue : stalled).number() == 0) return;
+  if (error.empty() && stalled.number() == 0) return;
 
   const std::string count = phrase::count(std::max<std::int64_t>(overdue.number(), 1),
                                           "overdue timer or message", "overdue timers or messages");

@@ -23,7 +23,7 @@ struct PeerInfo {
   bool leaving = false;              // it hands its children over
   Term key;                          // that it was told, see PeerHello
   Term store = {};                   // as Database::name() gives it, or [] for the embedded store
-  // It runs a release before 0.6, and shares only the gossip with this member.
+  // It runs a release before 0.7, and shares only the gossip with this member.
   bool is_outdated = false;
   bool is_heard = false;  // A message has come since LinkWatch last looked.
 

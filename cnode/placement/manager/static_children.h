@@ -44,7 +44,7 @@ class StaticChildren {
   SharedSpecs by_id_;  // A hash set would add a twentieth to the memory of a C++ child.
 };
 
-// The offer of a static child has this key in its spec, where release 0.6 ignores it.
+// The offer of a static child has this key in its spec.
 inline constexpr const char* kStaticKey = "$static";
 
 inline Term marked_static(const ChildSpec& spec) {

@@ -68,8 +68,7 @@ std::optional<store::RowQuery> row_query_in(const Term& query) {
                            static_cast<std::size_t>(count.to_int64())};
   }
 
-  if (!query.is_tagged("names", 2) && !query.is_tagged("replace", 2)) return std::nullopt;
-  if (!query[1].is_proper_list()) return std::nullopt;
+  if (!query.is_tagged("names", 2) || !query[1].is_proper_list()) return std::nullopt;
   std::vector<std::string> names;
   for (const Term& name : query[1].elements()) {
     if (!is_lazy(name)) return std::nullopt;

@@ -138,7 +138,7 @@ Result<Term> decode_state(BytesView);
 Term side_rows_term(std::span<const store::SideRow>);
 std::optional<std::vector<store::SideRow>> side_rows_in(const Term&);
 std::optional<Commit> commit_in(const Term& bytes, const Term& edits);
-// A query is {names | replace, [Name]} or {first | last, Count, From, End}.
+// A query is {names, [Name]} or {first | last, Count, From, End}.
 std::optional<store::RowQuery> row_query_in(const Term&);
 
 }  // namespace supervisorring

@@ -8,7 +8,6 @@
 #include "placement/owners/supervisors.h"
 #include "storage/interface/spliced_state.h"
 #include "supervision/processes/local_sup.h"
-#include "supervision/processes/row_support.h"
 #include "supervision/timers/dispatcher.h"
 
 namespace supervisorring {
@@ -72,11 +71,6 @@ void Committer::read_rows(ProcessContext& context, const ChildKey& child, Role r
                           const Term& query, Store::Answer then) {
   const auto parsed = row_query_in(query);
   if (!parsed) return then(context, StoreResult::permanent("the query for rows is malformed"));
-
-  if (query.is_tagged("replace", 2)) {
-    if (const auto why = row_support_.refusal()) return then(context, StoreResult::permanent(*why));
-    if (query[1].is_nil()) return then(context, StoreResult::ok(Term()));
-  }
   store_.read_rows(context, child, role, *parsed, std::move(then));
 }
 

@@ -11,7 +11,6 @@
 namespace supervisorring {
 
 class Dispatcher;
-class RowSupport;
 struct Supervisors;
 
 class Committer {
@@ -22,12 +21,8 @@ class Committer {
     native,  // REQUIRES: its local supervisor runs.
   };
 
-  Committer(const Supervisors& supervisors, Dispatcher& dispatcher, Store& store,
-            const RowSupport& row_support)
-      : supervisors_(supervisors),
-        dispatcher_(dispatcher),
-        store_(store),
-        row_support_(row_support) {}
+  Committer(const Supervisors& supervisors, Dispatcher& dispatcher, Store& store)
+      : supervisors_(supervisors), dispatcher_(dispatcher), store_(store) {}
 
   // Answers as Store::commit() does.
   void commit(ProcessContext&, Source, const ChildKey&, Role, const Term& part, Commit,
@@ -35,8 +30,7 @@ class Committer {
   // The same for a server's write, which may be a splice (docs/internals/splices.md).
   void save(ProcessContext&, Source, const ChildKey&, Role, const Term& part, const Term& record,
             const Term& edits, Store::Answer);
-  // Answers as Store::read_rows() does. A server asks {replace, Names} before it saves a row, so
-  // that query is refused while rows are.
+  // Answers as Store::read_rows() does.
   void read_rows(ProcessContext&, const ChildKey&, Role, const Term& query, Store::Answer);
 
  private:
@@ -46,7 +40,6 @@ class Committer {
   const Supervisors& supervisors_;
   Dispatcher& dispatcher_;
   Store& store_;
-  const RowSupport& row_support_;
 };
 
 }  // namespace supervisorring

@@ -263,8 +263,9 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
     hello.key = peer->second.key;
     if (peer->second.is_outdated) hello.supervisors.clear();
   }
-  // Members of release 0.6 take a hello without it for an outdated one.
-  std::vector<Term::Pair> entries{{atom("amends"), Term::boolean(true)}};
+  // Without these, a member of release 0.7 would save no rows, and skip this one in a restore.
+  std::vector<Term::Pair> entries{{atom("rows"), Term::boolean(true)},
+                                  {atom("stops_servers"), Term::boolean(true)}};
   for (const PeerTopic* topic : parts_.topics)
     if (auto entry = topic->entry()) entries.push_back(std::move(*entry));
   hello.entries = Term::map(std::move(entries));
@@ -380,7 +381,7 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   peer.hello = hello;
   peer.hello->entries = Term();  // the topics keep what they need of them
   peer.legacy = false;
-  peer.is_outdated = hello.entries.find("census") == nullptr;
+  peer.is_outdated = hello.entries.find("rows") == nullptr;
   if (peer.is_outdated) {
     peer.hello->supervisors.clear();
     peer.hello->members.clear();

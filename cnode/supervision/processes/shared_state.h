@@ -35,7 +35,6 @@
 #include "supervision/processes/committer.h"
 #include "supervision/processes/leave_state.h"
 #include "supervision/processes/process_budget.h"
-#include "supervision/processes/row_support.h"
 #include "supervision/processes/spec_writer.h"
 #include "supervision/processes/top_sup.h"
 #include "supervision/timers/dispatcher.h"
@@ -61,7 +60,6 @@ struct SupervisionState {
     topics.push_back(&links);
     topics.push_back(&dispatcher);
     topics.push_back(&dispatcher.census());
-    topics.push_back(&row_support);
     if (!stores.database) return;
     topics.push_back(stores.database.get());
     topics.push_back(&database_watch.emplace(ring, views, draining, *stores.database));
@@ -101,8 +99,7 @@ struct SupervisionState {
   MemberClocks clocks{settings, peers, views, supervisors};
   Dispatcher dispatcher{settings,    clocks,   peers,        views,
                         supervisors, resolver, stores.store, faults};
-  RowSupport row_support{ring};
-  Committer committer{supervisors, dispatcher, stores.store, row_support};
+  Committer committer{supervisors, dispatcher, stores.store};
 
   // Call it before the node starts.
   void set_host(Host& host, HostFactory& its_factory) {

@@ -119,7 +119,6 @@ void AddedChild::answer(ProcessContext& context) {
   });
 }
 
-// This is no cast, because a member of 0.6 would log an unknown one.
 void SpecWriter::announce(ProcessContext& context, const Term& sup, const Term& id,
                           const Term& spec) const {
   const SupervisorState* const known = supervisors_.find(sup);

@@ -21,7 +21,7 @@ Term RowsQuery::term() const {
   std::vector<Term> terms;
   terms.reserve(names.size());
   for (const Bytes& name : names) terms.push_back(binary(name));
-  return tuple(atom(kind == Kind::names ? "names" : "replace"), Term::list(std::move(terms)));
+  return tuple(atom("names"), Term::list(std::move(terms)));
 }
 
 }  // namespace supervisorring

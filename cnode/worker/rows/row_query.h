@@ -16,8 +16,7 @@ namespace supervisorring {
 using RowChanges = std::map<Bytes, Term>;
 
 struct RowsQuery {
-  // `replace` is as `names`, but the store refuses it while the ring cannot save rows.
-  enum class Kind : std::uint8_t { names, replace, first, last };
+  enum class Kind : std::uint8_t { names, first, last };
   static constexpr std::size_t kAll = std::numeric_limits<std::size_t>::max();
 
   Kind kind = Kind::names;

@@ -19,8 +19,7 @@ std::optional<RowsQuery> RowRead::next_query() const {
   RowsQuery asked{query_.kind};
   for (const Bytes& name : query_.names)
     if (!ignores_older_ && !rows_.contains(name)) asked.names.push_back(name);
-  // Even without names, the store has to say whether rows may be saved.
-  if (asked.names.empty() && asked.kind != RowsQuery::Kind::replace) return std::nullopt;
+  if (asked.names.empty()) return std::nullopt;
   return asked;
 }
 

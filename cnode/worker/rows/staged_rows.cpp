@@ -38,23 +38,20 @@ void StagedRows::stage(Bytes name, Term bytes) {
   if (staged > kMaxStagedBytes) refuse_rows("the callback changes more than 8 MiB of rows");
 
   bytes_ = staged;
-  if (!bytes.is_nil()) has_put_ = true;
   changes_.insert_or_assign(std::move(name), std::move(bytes));
 }
 
 std::optional<RowsQuery> StagedRows::missing_read() const {
   if (refusal_) return std::nullopt;
-  const bool needs_consent = has_put_ && !may_put_;
-  RowsQuery query{needs_consent ? RowsQuery::Kind::replace : RowsQuery::Kind::names};
+  RowsQuery query{RowsQuery::Kind::names};
   for (const auto& [name, bytes] : changes_)
     if (!replaced_.contains(name)) query.names.push_back(name);
 
-  if (query.names.empty() && !needs_consent) return std::nullopt;
+  if (query.names.empty()) return std::nullopt;
   return query;
 }
 
 void StagedRows::take_replaced(const RowsQuery& asked, const Term& rows) {
-  if (asked.kind == RowsQuery::Kind::replace) may_put_ = true;
   for (const Bytes& name : asked.names) replaced_[name] = 0;
   for (const Term& row : rows.elements()) {
     const BytesView name = row[0].bytes();

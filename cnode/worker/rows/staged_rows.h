@@ -37,7 +37,6 @@ class StagedRows {
   RowChanges changes_;
   std::size_t bytes_ = 0;                  // of `changes_`
   std::map<Bytes, std::size_t> replaced_;  // the sizes by name, with 0 for a new row
-  bool has_put_ = false, may_put_ = false;
   std::optional<Term> refusal_;
 };
 

@@ -24,7 +24,7 @@ groups() ->
               rows_are_backed_up_and_exported],
     [{embedded, Cases ++ OfRing}, {postgres, Cases ++ OfRing},
      {sandbox, Cases ++ [bad_input_is_named]},
-     {of_own_ring, [rows_move_with_their_servers, the_last_release_gets_no_rows]}].
+     {of_own_ring, [rows_move_with_their_servers, the_last_release_shares_the_rows]}].
 
 init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
@@ -256,7 +256,7 @@ append(Id, N) ->
     [ok, Last] = rows(Id, [{put, log, N, N}, {range, log, #{last => 2}}]),
     receive stop -> exit({appended, Id, N}) after 5 -> append(Id, N + 1) end.
 
-the_last_release_gets_no_rows(_Config) -> release_kit:with_last(fun beside_last_release/1).
+the_last_release_shares_the_rows(_Config) -> release_kit:with_last(fun beside_last_release/1).
 
 beside_last_release(Root) ->
     [A] = dropin_kit:members(["a"]),
@@ -268,19 +268,15 @@ beside_last_release(Root) ->
     Old = release_kit:beam(Root, "old", node_name("a")),
     server_kit:supervise(Old, Options),
     server_kit:await_owners(A, mixed, ["a", "old"]),
-    in(A, fun() ->
-        [begin
-             supervisorring:terminate_child(mixed, Id),
-             ?assertEqual([ok, [{2, y}]], rows(Id, [{delete, log, 1}, {range, log, #{}}])),
-             ?assertEqual(node(), node(supervisorring:whereis(mixed, Id))),
-             ?assertExit({{not_saved, <<"rows need release 0.7 on all members", _/binary>>}, _},
-                         rows(Id, [{put, log, 3, z}]))
-         end || Id <- Ids]
-    end),
+    Holders = fun() -> lists:usort([node(supervisorring:whereis(mixed, Id)) || Id <- Ids]) end,
+    Change = [{delete, log, 1}, {put, log, 3, z}, {range, log, #{}}],
+    in(A, fun() -> [?assertEqual([ok, ok, [{2, y}, {3, z}]], rows(Id, Change)) || Id <- Ids] end),
+    eventually:eventually(A, Holders, [node_name("a"), node_name("old")], ?MS),
+    in(A, fun() -> [rows(Id, [{put, log, 4, w}]) || Id <- Ids] end),
 
     ok = in(Old, fun supervisorring:leave/0),
     ring_cluster:stop_beam(Old),
-    eventually:eventually(A, fun() -> catch rows(hd(Ids), [{put, log, 3, z}]) end, [ok], ?MS).
+    in(A, fun() -> [?assertEqual([{2, y}, {3, z}, {4, w}], all_of(Id, log)) || Id <- Ids] end).
 
 rows({Sup, _} = Id, Operations) -> supervisorring:call(Sup, Id, {rows, Operations}, ?MS).
 

@@ -45,8 +45,7 @@ defmodule Chaos.Upgrade do
       states: choices.states || @states,
       rounds: rounds,
       children: children() ++ servers(),
-      # The earlier release may lack `cast/4`.
-      operations: choices.operations -- [:async_cast]
+      operations: choices.operations
     }
   end
 

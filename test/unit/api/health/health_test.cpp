@@ -88,7 +88,7 @@ TEST(HealthVerdict, ADegradedNodeStaysReady) {
   expect_verdict(level, "not_written", "unwritten => [#{why => <<\"full\">>}]");
   expect_verdict(level, "wrong_clock", "clock_offset_ms => -4000");
   expect_verdict(level, "dead_letters", pool_with("dead_letters => 1"));
-  expect_verdict(level, "overdue", pool_with("overdue_messages => 1"));
+  expect_verdict(level, "overdue", pool_with("overdue_messages => 1, stalled_messages => 1"));
   expect_verdict(level, "overdue", pool_with("stalled_messages => 1"));
   expect_verdict(level, "overdue", pool_with("stalled_messages => 0, delivery_error => <<\"x\">>"));
   expect_verdict(level, "stuck", pool_with_load("stuck"));

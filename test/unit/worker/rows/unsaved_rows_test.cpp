@@ -131,7 +131,7 @@ TEST(ARecord, HasTheSecondFormatOnlyWhileItHasRows) {
   EXPECT_EQ(record_with(Term(), 0), T("{'$server', 1, 1, state, 0, #{}}"));
 }
 
-TEST(AStagedRow, NeedsTheConsentOfTheStoreUnlessItIsADeletion) {
+TEST(AStagedRow, FailsItsStepIfTheRowThatItReplacesCannotBeRead) {
   StagedRows staged;
   staged.stage(name_of(1), Term());
   const RowsQuery first = staged.missing_read().value();
@@ -139,15 +139,15 @@ TEST(AStagedRow, NeedsTheConsentOfTheStoreUnlessItIsADeletion) {
   staged.take_replaced(first, Term());
 
   staged.stage(name_of(1), binary("x"));
-  RowRead read(staged.missing_read().value());
-  read.ignore_older();
-  EXPECT_EQ(read.next_query().value().term(), T("{replace, []}"));
+  EXPECT_FALSE(staged.missing_read());
+  staged.stage(name_of(2), binary("x"));
+  EXPECT_EQ(staged.missing_read().value().names, std::vector<Bytes>{name_of(2)});
 
-  staged.refuse(binary("too old"));
+  staged.refuse(binary("damaged"));
   try {
     ADD_FAILURE() << staged.total_after(0);
   } catch (const GenServer::Exit& exit) {
-    EXPECT_EQ(exit.reason, tuple(atom("not_saved"), binary("too old")));
+    EXPECT_EQ(exit.reason, tuple(atom("not_saved"), binary("damaged")));
   }
 }
 

@@ -8,6 +8,16 @@ endif()
 # Test code gains nothing from -O3 but minutes of compiling; what it tests keeps its own flags.
 add_compile_options($<$<CONFIG:Release>:-O1>)
 
+add_library(sr_test_paths STATIC paths/test_paths.cpp)
+target_include_directories(sr_test_paths PUBLIC paths)
+target_compile_definitions(sr_test_paths PRIVATE
+  SR_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}"
+  SR_RINGNODE="$<TARGET_FILE:ringnode>"
+  SR_WORKERS_GOOD="$<TARGET_FILE:counter>"
+  SR_WORKERS_EMPTY="$<TARGET_FILE:workers_without_entry>"
+  SR_WORKERS_LOST_SYMBOL="$<TARGET_FILE:workers_with_lost_symbol>"
+  SR_WORKERS_OLD="$<TARGET_FILE:workers_of_another_abi>")
+
 # Whole nodes on a simulated network in virtual time (test/sim/sim_network.h).
 file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/sim/*.cpp)
 list(FILTER sim_sources EXCLUDE REGEX "_main\\.cpp$")
@@ -98,8 +108,7 @@ add_test(NAME replica_mutants COMMAND replica_mutants)
 # Stories: recorded text, see story/story.h.
 add_executable(story_tests story/story.cpp story/story_test.cpp)
 sr_unity(story_tests)
-target_link_libraries(story_tests PRIVATE sr_sim GTest::gtest GTest::gtest_main)
-target_compile_definitions(story_tests PRIVATE SR_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
+target_link_libraries(story_tests PRIVATE sr_sim sr_test_paths GTest::gtest GTest::gtest_main)
 add_test(NAME story COMMAND story_tests)
 
 # The unit tests are one program, except for those of otp/ and worker/, which compile longest.
@@ -110,10 +119,9 @@ add_executable(unit_tests ${unit_sources})
 add_executable(node_tests ${node_sources})
 foreach(program unit_tests node_tests)
   target_link_libraries(${program} PRIVATE
-    sr_sim ErlInterface::ei prometheus-cpp::core
+    sr_sim sr_test_paths ErlInterface::ei prometheus-cpp::core
     GTest::gtest GTest::gtest_main)
   target_include_directories(${program} PRIVATE unit)
-  target_compile_definitions(${program} PRIVATE SR_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
   sr_unity(${program})
 endforeach()
 # The tests of modules that need the same headers are one translation unit.

@@ -22,6 +22,8 @@
 #include <string>
 #include <vector>
 
+#include "test_paths.h"
+
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
 
 namespace supervisorring::fuzz {
@@ -35,7 +37,7 @@ inline void hold(bool holds, const char* rule) {
 
 // The lines of a file in test/golden, each from after `begin`.
 inline std::vector<std::string> golden_lines(const std::string& name, const std::string& begin) {
-  std::ifstream file(SR_TEST_DIR "/golden/" + name);
+  std::ifstream file(test_paths::golden(name));
   hold(file.good(), "the golden file is there");
   std::vector<std::string> lines;
   for (std::string line; std::getline(file, line);)

@@ -1,14 +1,7 @@
 # Tests that need sockets, files, processes or the built program: one binary, apart from the unit tests, which need none.
 file(GLOB io_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cpp)
 add_executable(io_tests ${io_sources})
-target_link_libraries(io_tests PRIVATE sr_cli GTest::gtest GTest::gtest_main)
-target_compile_definitions(io_tests PRIVATE
-  SR_TEST_DIR="${CMAKE_SOURCE_DIR}/test"
-  SR_RINGNODE="$<TARGET_FILE:ringnode>"
-  SR_WORKERS_GOOD="$<TARGET_FILE:counter>"
-  SR_WORKERS_EMPTY="$<TARGET_FILE:workers_without_entry>"
-  SR_WORKERS_LOST_SYMBOL="$<TARGET_FILE:workers_with_lost_symbol>"
-  SR_WORKERS_OLD="$<TARGET_FILE:workers_of_another_abi>")
+target_link_libraries(io_tests PRIVATE sr_cli sr_test_paths GTest::gtest GTest::gtest_main)
 # The tests include private headers with Asio, which the program has in a namespace of its own.
 target_compile_definitions(io_tests PRIVATE $<TARGET_PROPERTY:sr_program,COMPILE_DEFINITIONS>)
 sr_unity(io_tests)

@@ -7,6 +7,7 @@
 
 #include "program.h"
 #include "temporary_directory.h"
+#include "test_paths.h"
 
 namespace supervisorring {
 namespace {
@@ -31,10 +32,10 @@ class Ringnode : public ::testing::Test {
  protected:
   // `run` with what is needed, and then `more`.
   Outcome run(std::vector<std::string> more, Environment environment = {}) {
-    std::vector<std::string> arguments{SR_RINGNODE,     "run",
-                                       "--cookie-file", temporary_.file("cookie", "secret"),
-                                       "--data-dir",    temporary_.path("data"),
-                                       "--epmd-port",   "1"};
+    std::vector<std::string> arguments{test_paths::kRingnode, "run",
+                                       "--cookie-file",       temporary_.file("cookie", "secret"),
+                                       "--data-dir",          temporary_.path("data"),
+                                       "--epmd-port",         "1"};
     arguments.insert(arguments.end(), more.begin(), more.end());
     return run_program(arguments, environment);
   }
@@ -42,7 +43,7 @@ class Ringnode : public ::testing::Test {
 };
 
 TEST_F(Ringnode, SaysItsVersionThatOfErlInterfaceAndItsCompiler) {
-  const auto outcome = run_program({SR_RINGNODE, "--version"});
+  const auto outcome = run_program({test_paths::kRingnode, "--version"});
   EXPECT_EQ(outcome.status, 0);
   EXPECT_TRUE(std::regex_search(
       outcome.out, std::regex("ringnode [0-9.]+\nerl_interface [0-9.]+\ncompiler \\S+")))
@@ -55,7 +56,7 @@ TEST_F(Ringnode, ANameWithoutHostIsRefusedInOneLine) {
 
 TEST_F(Ringnode, FlagsThatDoNotExistAreRefused) {
   expect_refused(run({"--name", "cpp1@127.0.0.1", "--nonsense"}), 1, "--nonsense");
-  expect_refused(run_program({SR_RINGNODE}), 1, "subcommand");
+  expect_refused(run_program({test_paths::kRingnode}), 1, "subcommand");
   expect_refused(run({"--name", "cpp1@127.0.0.1", "--otp", "4"}), 1, "--otp");
   expect_refused(run({"--name", "cpp1@127.0.0.1", "--log-level", "loud"}), 1, "--log-level");
 }
@@ -65,13 +66,13 @@ TEST_F(Ringnode, ThereIsNoFlagForTheCookieItself) {
 }
 
 TEST_F(Ringnode, ACookieFileThatOthersCanReadIsRefused) {
-  expect_refused(run_program({SR_RINGNODE, "run", "--name", "cpp1@127.0.0.1", "--cookie-file",
-                              temporary_.file("open", "secret", 0644)}),
+  expect_refused(run_program({test_paths::kRingnode, "run", "--name", "cpp1@127.0.0.1",
+                              "--cookie-file", temporary_.file("open", "secret", 0644)}),
                  1, "accessible to others (mode 0644)");
 }
 
 TEST_F(Ringnode, WithoutAnyCookieItSaysWhereOneMayCome) {
-  const auto outcome = run_program({SR_RINGNODE, "run", "--name", "cpp1@127.0.0.1"},
+  const auto outcome = run_program({test_paths::kRingnode, "run", "--name", "cpp1@127.0.0.1"},
                                    {{"RELEASE_COOKIE", ""}, {"HOME", temporary_.path()}});
   expect_refused(outcome, 1, "RELEASE_COOKIE");
 }
@@ -90,17 +91,18 @@ TEST_F(Ringnode, SharedObjectsThatCannotBeUsedAreRefusedWithTheReason) {
   };
   expect_refused(load(temporary_.path("absent.so")), 8, "absent.so");
   expect_refused(load(temporary_.file("text.so", "no shared object")), 8, "text.so");
-  expect_refused(load(SR_WORKERS_EMPTY), 8, "no entry point");
-  expect_refused(load(SR_WORKERS_OLD), 8, "ABI version 999");
-  expect_refused(load(SR_WORKERS_LOST_SYMBOL), 8, "it was built against ABI version");
+  expect_refused(load(test_paths::kWorkersWithoutEntry), 8, "no entry point");
+  expect_refused(load(test_paths::kWorkersOfAnotherAbi), 8, "ABI version 999");
+  expect_refused(load(test_paths::kWorkersWithLostSymbol), 8, "it was built against ABI version");
 }
 
 TEST_F(Ringnode, AnUnusableDataDirectoryIsRefused) {
   const std::string file = temporary_.file("file", "");
   // Given twice
   expect_refused(run({"--name", "cpp1@127.0.0.1", "--data-dir", file + "/data"}), 1, "--data-dir");
-  const auto outcome = run_program({SR_RINGNODE, "run", "--name", "cpp1@127.0.0.1", "--cookie-file",
-                                    temporary_.file("cookie", "x"), "--data-dir", file + "/data"});
+  const auto outcome =
+      run_program({test_paths::kRingnode, "run", "--name", "cpp1@127.0.0.1", "--cookie-file",
+                   temporary_.file("cookie", "x"), "--data-dir", file + "/data"});
   expect_refused(outcome, 5, file + "/data");
 }
 
@@ -113,16 +115,17 @@ TEST_F(Ringnode, AnAddressThatIsTakenIsRefused) {
 TEST_F(Ringnode, StatusAndLeaveOfANodeThatIsNotThereEndWithNoAnswer) {
   const std::string cookie = temporary_.file("cookie", "secret");
   for (const char* command : {"status", "leave"})
-    expect_refused(run_program({SR_RINGNODE, command, "--name", "cpp1@127.0.0.1", "--cookie-file",
-                                cookie, "--epmd-port", "1"}),
+    expect_refused(run_program({test_paths::kRingnode, command, "--name", "cpp1@127.0.0.1",
+                                "--cookie-file", cookie, "--epmd-port", "1"}),
                    9, "cpp1@127.0.0.1");
 }
 
 TEST_F(Ringnode, ExplainAndPlanCheckWhatTheyAreAskedBeforeTheyConnect) {
   const std::string cookie = temporary_.file("cookie", "secret");
   const auto asked = [&](std::vector<std::string> more) {
-    std::vector<std::string> arguments{SR_RINGNODE,     more[0], "--name",      "cpp1@127.0.0.1",
-                                       "--cookie-file", cookie,  "--epmd-port", "1"};
+    std::vector<std::string> arguments{
+        test_paths::kRingnode, more[0], "--name",      "cpp1@127.0.0.1",
+        "--cookie-file",       cookie,  "--epmd-port", "1"};
     arguments.insert(arguments.end(), more.begin() + 1, more.end());
     return run_program(arguments);
   };
@@ -140,7 +143,8 @@ TEST_F(Ringnode, ExplainAndPlanCheckWhatTheyAreAskedBeforeTheyConnect) {
 
 TEST_F(Ringnode, PlaceTakesInputAsPeopleTypeIt) {
   const auto place = [](const char* members, const char* otp, const char* input) {
-    return run_program({SR_RINGNODE, "place", "--members", members, "--otp", otp}, {}, input);
+    return run_program({test_paths::kRingnode, "place", "--members", members, "--otp", otp}, {},
+                       input);
   };
   const char* const strict = "hall\n'Elixir.Room'\n{a,<<\"b\">>}\n";
   const char* const typed = "\xEF\xBB\xBF:hall\r\nRoom\r\n{:a, \"b\"}\r\n";
@@ -155,8 +159,9 @@ TEST_F(Ringnode, PlaceTakesInputAsPeopleTypeIt) {
 }
 
 TEST_F(Ringnode, PlaceAnswersEveryGoodLineAndNamesTheBadOnes) {
-  const auto outcome = run_program({SR_RINGNODE, "place", "--members", "a@h,b@h", "--otp", "25"},
-                                   {}, "{s, 1}\n\n{s,\n0x83zz\n0x836101\n{s, 2}");
+  const auto outcome =
+      run_program({test_paths::kRingnode, "place", "--members", "a@h,b@h", "--otp", "25"}, {},
+                  "{s, 1}\n\n{s,\n0x83zz\n0x836101\n{s, 2}");
   EXPECT_EQ(outcome.status, 10);
   EXPECT_EQ(lines(outcome.out), 3u) << outcome.out;
   EXPECT_EQ(lines(outcome.errors), 2u) << outcome.errors;
@@ -165,11 +170,12 @@ TEST_F(Ringnode, PlaceAnswersEveryGoodLineAndNamesTheBadOnes) {
 }
 
 TEST_F(Ringnode, PlaceWithASupervisorHashesTheSupervisorWithTheId) {
-  const auto whole = run_program({SR_RINGNODE, "place", "--members", "a@h,b@h,c@h", "--otp", "26"},
-                                 {}, "{'Elixir.S',c1}\n{'Elixir.S',c2}\n{'Elixir.S',c3}\n");
-  const auto ids = run_program(
-      {SR_RINGNODE, "place", "--members", "a@h,b@h,c@h", "--otp", "26", "--supervisor", "S"}, {},
-      "c1\nc2\nc3\n");
+  const auto whole =
+      run_program({test_paths::kRingnode, "place", "--members", "a@h,b@h,c@h", "--otp", "26"}, {},
+                  "{'Elixir.S',c1}\n{'Elixir.S',c2}\n{'Elixir.S',c3}\n");
+  const auto ids = run_program({test_paths::kRingnode, "place", "--members", "a@h,b@h,c@h", "--otp",
+                                "26", "--supervisor", "S"},
+                               {}, "c1\nc2\nc3\n");
   const auto owners = [](const std::string& text) {
     std::string result;
     std::istringstream in(text);
@@ -182,25 +188,25 @@ TEST_F(Ringnode, PlaceWithASupervisorHashesTheSupervisorWithTheId) {
 }
 
 TEST_F(Ringnode, PlaceRefusesMembersAndFormatsThatAreNone) {
-  expect_refused(run_program({SR_RINGNODE, "place", "--members", "a@h,b", "--otp", "25"}), 1,
-                 "'b' is no node name");
-  expect_refused(run_program({SR_RINGNODE, "place", "--members", "a@h", "--otp", "new"}), 1,
-                 "--otp");
-  expect_refused(
-      run_program({SR_RINGNODE, "place", "--members", "a@h", "--otp", "25", "--supervisor", "1"}),
-      1, "expected a name as MySup");
+  expect_refused(run_program({test_paths::kRingnode, "place", "--members", "a@h,b", "--otp", "25"}),
+                 1, "'b' is no node name");
+  expect_refused(run_program({test_paths::kRingnode, "place", "--members", "a@h", "--otp", "new"}),
+                 1, "--otp");
+  expect_refused(run_program({test_paths::kRingnode, "place", "--members", "a@h", "--otp", "25",
+                              "--supervisor", "1"}),
+                 1, "expected a name as MySup");
 }
 
 TEST_F(Ringnode, PlaceGivesTheOwnersThatTheOriginalGives) {
-  std::ifstream file(std::string(SR_TEST_DIR) + "/golden/chash-otp25.json");
+  std::ifstream file(test_paths::golden("chash-otp25.json"));
   const auto golden = nlohmann::json::parse(file);
   for (const auto& ring : golden["rings"]) {
     std::string members, input;
     for (const auto& node : ring["nodes"])
       members += (members.empty() ? "" : ",") + node.get<std::string>();
     for (const auto& key : ring["keys"]) input += "0x" + key["term"].get<std::string>() + "\n";
-    const auto outcome =
-        run_program({SR_RINGNODE, "place", "--members", members, "--otp", "25"}, {}, input);
+    const auto outcome = run_program(
+        {test_paths::kRingnode, "place", "--members", members, "--otp", "25"}, {}, input);
     EXPECT_EQ(outcome.status, 0) << outcome.errors;
     std::istringstream out(outcome.out);
     std::string line;

@@ -10,6 +10,7 @@
 #include "otp/util/file_descriptor.h"
 #include "program.h"
 #include "temporary_directory.h"
+#include "test_paths.h"
 
 namespace supervisorring {
 namespace {
@@ -26,20 +27,26 @@ class Cluster : public ::testing::Test {
  protected:
   std::unique_ptr<Program> start(const std::string& alive, std::vector<std::string> more = {},
                                  Environment environment = {}) {
-    std::vector<std::string> arguments{SR_RINGNODE,     "run",
-                                       "--name",        alive + "@127.0.0.1",
-                                       "--cookie-file", cookie_,
-                                       "--data-dir",    temporary_.path(alive),
-                                       "--epmd-port",   std::to_string(epmd_.port()),
-                                       "--workers",     SR_WORKERS_GOOD};
+    std::vector<std::string> arguments{test_paths::kRingnode,
+                                       "run",
+                                       "--name",
+                                       alive + "@127.0.0.1",
+                                       "--cookie-file",
+                                       cookie_,
+                                       "--data-dir",
+                                       temporary_.path(alive),
+                                       "--epmd-port",
+                                       std::to_string(epmd_.port()),
+                                       "--workers",
+                                       test_paths::kWorkersGood};
     arguments.insert(arguments.end(), more.begin(), more.end());
     return std::make_unique<Program>(arguments, std::move(environment));
   }
   Outcome ask(const std::string& command, const std::string& alive,
               std::vector<std::string> more = {}) {
     std::vector<std::string> arguments{
-        SR_RINGNODE,     command, "--name",      alive + "@127.0.0.1",
-        "--cookie-file", cookie_, "--epmd-port", std::to_string(epmd_.port())};
+        test_paths::kRingnode, command, "--name",      alive + "@127.0.0.1",
+        "--cookie-file",       cookie_, "--epmd-port", std::to_string(epmd_.port())};
     arguments.insert(arguments.end(), more.begin(), more.end());
     return run_program(arguments);
   }
@@ -150,9 +157,9 @@ TEST_F(Cluster, TheSameDataDirectoryIsNotUsedTwice) {
 TEST_F(Cluster, ANameThatIsTakenInEpmdIsRefused) {
   const auto a = start("a");
   ASSERT_TRUE(status_says("a", "members: 1 of 1 up"));
-  const Outcome end = run_program({SR_RINGNODE, "run", "--name", "a@127.0.0.1", "--cookie-file",
-                                   cookie_, "--data-dir", temporary_.path("other"), "--epmd-port",
-                                   std::to_string(epmd_.port())});
+  const Outcome end = run_program({test_paths::kRingnode, "run", "--name", "a@127.0.0.1",
+                                   "--cookie-file", cookie_, "--data-dir", temporary_.path("other"),
+                                   "--epmd-port", std::to_string(epmd_.port())});
   EXPECT_EQ(end.status, 2) << end.errors;
 }
 
@@ -169,7 +176,7 @@ TEST_F(Cluster, WhyANodeDoesNotAnswerIsSaid) {
             std::string::npos);
   const std::string wrong = temporary_.file("wrong", "another");
   const Outcome refused =
-      run_program({SR_RINGNODE, "status", "--name", "a@127.0.0.1", "--cookie-file", wrong,
+      run_program({test_paths::kRingnode, "status", "--name", "a@127.0.0.1", "--cookie-file", wrong,
                    "--epmd-port", std::to_string(epmd_.port())});
   EXPECT_EQ(refused.status, 9);
   EXPECT_NE(refused.errors.find("is the cookie the same"), std::string::npos) << refused.errors;

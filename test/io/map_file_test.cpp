@@ -13,6 +13,7 @@
 #include "program/files/kept_ring.h"
 #include "ring_of_two.h"
 #include "temporary_directory.h"
+#include "test_paths.h"
 
 namespace supervisorring {
 namespace {
@@ -207,7 +208,7 @@ TEST_F(MapFileTest, BothVersionsHaveTheSameRows) {
   const auto rows_of = [](const char* fixture) {
     const TemporaryDirectory copy;
     std::filesystem::copy_file(
-        std::filesystem::path(SR_TEST_DIR) / "golden" / fixture / "children.db",
+        std::filesystem::path(test_paths::kTestDir) / "golden" / fixture / "children.db",
         copy.path("children.db"));
     const auto kept = read_ring_files(DataDirectory::open(copy.path()).value(), KeptMaps::children);
     std::vector<Term> all;

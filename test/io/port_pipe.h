@@ -17,6 +17,7 @@
 
 #include "otp/dist/frame.h"
 #include "supervisorring/external_format.h"
+#include "test_paths.h"
 
 extern char** environ;
 
@@ -31,7 +32,7 @@ class PortPipe {
     ::posix_spawn_file_actions_init(&actions);
     ::posix_spawn_file_actions_adddup2(&actions, in[0], 0);
     ::posix_spawn_file_actions_adddup2(&actions, out[1], 1);
-    std::vector<std::string> arguments{SR_RINGNODE, "port"};
+    std::vector<std::string> arguments{test_paths::kRingnode, "port"};
     arguments.insert(arguments.end(), more.begin(), more.end());
     std::vector<char*> argv;
     for (std::string& argument : arguments) argv.push_back(argument.data());

@@ -8,6 +8,7 @@
 #include "program.h"
 #include "supervisorring/version.h"
 #include "temporary_directory.h"
+#include "test_paths.h"
 
 namespace supervisorring {
 namespace {
@@ -71,7 +72,7 @@ TEST_F(Port, ItAttachesFirstThenIsReadyAndBeats) {
 }
 
 TEST_F(Port, ItsChildrenAreStartedAndItsNativeOnesAnswer) {
-  PortPipe port({"--workers", SR_WORKERS_GOOD});
+  PortPipe port({"--workers", test_paths::kWorkersGood});
   port.input(attach());
   port.input(tuple(
       atom("supervisor"),
@@ -94,7 +95,7 @@ TEST_F(Port, ItsChildrenAreStartedAndItsNativeOnesAnswer) {
 }
 
 TEST_F(Port, TheEndOfItsInputEndsItAtOnce) {
-  PortPipe port({"--workers", SR_WORKERS_GOOD});
+  PortPipe port({"--workers", test_paths::kWorkersGood});
   port.input(attach());
   port.input(
       tuple(atom("supervisor"), supervisor("[{n, {gen_server, start_link, ['Elixir.Counter', [], "
@@ -197,7 +198,7 @@ TEST_F(Port, ASuccessorWaitsForTheDirectoryOfOneThatIsBeingKilled) {
 }
 
 TEST_F(Port, WorkersThatCannotBeLoadedAreRefused) {
-  PortPipe port({"--workers", SR_WORKERS_EMPTY});
+  PortPipe port({"--workers", test_paths::kWorkersWithoutEntry});
   EXPECT_TRUE(port.await("refused"));
   EXPECT_EQ(port.wait(), 8);
 }

@@ -9,6 +9,7 @@
 #include "storage/postgres/schema.h"
 #include "storage/postgres/session_statements.h"
 #include "temporary_directory.h"
+#include "test_paths.h"
 
 namespace supervisorring::postgres {
 namespace {
@@ -63,7 +64,7 @@ class BlockingSession {
 // The tests share a server, and each has a schema of its own.
 class PostgresRecords : public ::testing::Test {
  protected:
-  static constexpr const char* kScript = SR_TEST_DIR "/postgres.sh";
+  static inline const std::string kScript = test_paths::kTestDir + std::string("/postgres.sh");
   static constexpr std::int64_t kLongLease = 600'000, kDay = 86'400'000;
   struct Server {
     testing::TemporaryDirectory directory;

@@ -14,6 +14,7 @@
 #include "storage/embedded/replica.h"
 #include "storage/interface/keys.h"
 #include "storage/sqlite/sqlite_query.h"
+#include "test_paths.h"
 
 namespace supervisorring::state_file_test {
 namespace {
@@ -53,7 +54,7 @@ class StatesOnDisk : public ::testing::Test {
       if (const auto result = file->verify(); result != store::Soundness::unknown) return result;
   }
   void copy_fixture(const char* name) {
-    fs::copy_file(fs::path(SR_TEST_DIR) / "golden" / name / "states.db",
+    fs::copy_file(fs::path(test_paths::kTestDir) / "golden" / name / "states.db",
                   directory.path("states.db"));
   }
   // Changes the occurrence of that number in the file.

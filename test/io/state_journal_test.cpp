@@ -10,6 +10,7 @@
 #include "storage/sqlite/sqlite_log_check.h"
 #include "storage/sqlite/state_file.h"
 #include "temporary_directory.h"
+#include "test_paths.h"
 
 namespace supervisorring::state_journal_test {
 namespace {
@@ -90,7 +91,7 @@ class StateJournal : public ::testing::Test {
     return sqlite::number_of(connection, sql);
   }
   void copy_version_3() {
-    fs::copy_file(SR_TEST_DIR "/golden/states-3/states.db", directory.path("states.db"));
+    fs::copy_file(test_paths::golden("states-3/states.db"), directory.path("states.db"));
   }
 
   static store::Key key(std::size_t id) { return {"key" + std::to_string(id), ""}; }

@@ -13,6 +13,7 @@
 #include "program/runtime/typed_options.h"
 #include "supervisorring/external_format.h"
 #include "temporary_directory.h"
+#include "test_paths.h"
 
 namespace supervisorring {
 namespace {
@@ -52,7 +53,7 @@ class TypedValues : public ::testing::Test {
 TEST_F(TypedValues, MeanTheSameAsInErlang) {
   ::setenv("HOME", "/home/me", 1);
   std::stringstream file;
-  file << std::ifstream(SR_TEST_DIR "/golden/typed_values.txt").rdbuf();
+  file << std::ifstream(test_paths::golden("typed_values.txt")).rdbuf();
   const Result<Term> rows = parse_term(file.str());
   ASSERT_TRUE(rows) << rows.error();
   for (const Term& row : rows->elements())

@@ -8,6 +8,8 @@
 #include <fstream>
 #include <sstream>
 
+#include "test_paths.h"
+
 namespace supervisorring::sim {
 namespace {
 
@@ -21,7 +23,7 @@ std::string read(const std::filesystem::path& path) {
 class Story : public testing::TestWithParam<std::string> {};
 
 TEST_P(Story, HappensAgainAsItWasRecorded) {
-  const auto path = std::filesystem::path(SR_TEST_DIR) / "story" / (GetParam() + ".txt");
+  const auto path = std::filesystem::path(test_paths::kTestDir) / "story" / (GetParam() + ".txt");
   const std::string recorded = read(path);
   ASSERT_FALSE(recorded.empty()) << path;
   const std::string told = tell(recorded);

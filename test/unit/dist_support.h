@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "term_test_kit.h"
+#include "test_paths.h"
 
 namespace supervisorring::dist_test {
 
@@ -31,7 +32,7 @@ struct GoldenFrame {
 
 // The rows of "frames" in wire-otp25.json that carry bytes. In each, the name comes before "hex".
 inline std::vector<GoldenFrame> golden_frames() {
-  std::ifstream file(std::string(SR_TEST_DIR) + "/golden/wire-otp25.json");
+  std::ifstream file(test_paths::golden("wire-otp25.json"));
   std::stringstream text;
   text << file.rdbuf();
   const std::string all = text.str();

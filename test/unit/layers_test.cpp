@@ -9,12 +9,14 @@
 #include <regex>
 #include <set>
 
+#include "test_paths.h"
+
 namespace {
 
 namespace fs = std::filesystem;
 using Names = std::set<std::string>;
 
-const fs::path kRoot = fs::path(SR_TEST_DIR).parent_path();
+const fs::path kRoot = fs::path(test_paths::kTestDir).parent_path();
 
 bool starts_with_any(const std::string& text, const Names& prefixes) {
   return std::ranges::any_of(prefixes,

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "term_test_kit.h"
+#include "test_paths.h"
 
 namespace supervisorring::ring_test {
 
@@ -13,7 +14,7 @@ using test::T;
 using test::to_hex;
 
 inline nlohmann::json golden(const std::string& name) {
-  std::ifstream file(std::string(SR_TEST_DIR "/golden/") + name);
+  std::ifstream file(test_paths::golden(name));
   return nlohmann::json::parse(file);
 }
 

@@ -8,6 +8,7 @@
 #include "cluster/crdt/payload_types.h"
 #include "supervisorring/crdt.h"
 #include "term_test_kit.h"
+#include "test_paths.h"
 
 namespace supervisorring::crdt {
 namespace {
@@ -36,7 +37,7 @@ Term result_of(const Result<Term>& result) {
 }
 
 TEST(Payload, DoesWhatCrdtexDoes) {
-  std::ifstream file(SR_TEST_DIR "/golden/crdtex-elixir1.14.txt");
+  std::ifstream file(test_paths::golden("crdtex-elixir1.14.txt"));
   int compared = 0, crashed = 0;
   for (std::string line; std::getline(file, line);) {
     const Term row = T(line);

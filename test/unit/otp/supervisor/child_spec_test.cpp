@@ -5,6 +5,7 @@
 #include <fstream>
 
 #include "term_test_kit.h"
+#include "test_paths.h"
 
 namespace supervisorring {
 namespace {
@@ -12,7 +13,7 @@ namespace {
 using test::T;
 
 TEST(ChildSpecs, EveryGoldenCaseIsAnsweredAsOtp25AnswersIt) {
-  std::ifstream file(std::string(SR_TEST_DIR) + "/golden/childspecs-otp25.txt");
+  std::ifstream file(test_paths::golden("childspecs-otp25.txt"));
   ASSERT_TRUE(file);
   int cases = 0;
   for (std::string line; std::getline(file, line);) {

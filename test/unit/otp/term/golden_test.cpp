@@ -4,12 +4,13 @@
 #include <nlohmann/json.hpp>
 
 #include "term_test_kit.h"
+#include "test_paths.h"
 
 namespace supervisorring::test {
 namespace {
 
 nlohmann::json wire() {
-  std::ifstream file(SR_TEST_DIR "/golden/wire-otp25.json");
+  std::ifstream file(test_paths::golden("wire-otp25.json"));
   return nlohmann::json::parse(file);
 }
 
@@ -59,7 +60,7 @@ struct OrderRow {
 
 std::vector<OrderRow> order_rows() {
   std::vector<OrderRow> rows;
-  std::ifstream file(SR_TEST_DIR "/golden/term-order-otp25.txt");
+  std::ifstream file(test_paths::golden("term-order-otp25.txt"));
   for (std::string line; std::getline(file, line);) {
     if (line.empty() || line[0] == '#') continue;
     const std::size_t space = line.find(' ', 2);
@@ -123,7 +124,7 @@ TEST(TermGolden, MapsMadeHereHoldTheirKeysInOtpsOrder) {
 }
 
 TEST(TermGolden, TextIsWhatOtpPrints) {
-  std::ifstream file(SR_TEST_DIR "/golden/term-text-otp25.txt");
+  std::ifstream file(test_paths::golden("term-text-otp25.txt"));
   int rows = 0;
   for (std::string line; std::getline(file, line);) {
     if (line.empty() || line[0] == '#') continue;

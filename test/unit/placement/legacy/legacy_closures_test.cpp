@@ -6,6 +6,7 @@
 #include "placement/legacy/legacy_closures.h"
 #include "sup_cluster.h"
 #include "supervisorring/external_format.h"
+#include "test_paths.h"
 
 namespace supervisorring {
 namespace {
@@ -14,7 +15,7 @@ const char* const kSup = "Elixir.MySup";
 
 // Fun of the golden row onnode_cast_<name>.
 Term golden_fun(const std::string& name) {
-  std::ifstream file(SR_TEST_DIR "/golden/wire-otp25.json");
+  std::ifstream file(test_paths::golden("wire-otp25.json"));
   const nlohmann::json all = nlohmann::json::parse(file);
   for (const auto& row : all["terms"]) {
     if (row["name"] != "onnode_cast_" + name) continue;

@@ -5,12 +5,14 @@
 #include <fstream>
 #include <iterator>
 
+#include "test_paths.h"
+
 namespace supervisorring {
 namespace {
 
 // It was written by a C node whose child had faulted, and holds the store's record as it is.
 TEST(CrashFile, OfVersion1Loads) {
-  std::ifstream file(SR_TEST_DIR "/golden/store-1/crash", std::ios::binary);
+  std::ifstream file(test_paths::golden("store-1/crash"), std::ios::binary);
   const Bytes content(std::istreambuf_iterator<char>(file), {});
   const auto faults = read_crash_file(content);
   ASSERT_TRUE(faults) << faults.error();

@@ -9,6 +9,7 @@
 #include "storage/postgres/identity_file.h"
 #include "storage/postgres/keys.h"
 #include "storage/postgres/session_statements.h"
+#include "test_paths.h"
 
 namespace supervisorring::postgres {
 namespace {
@@ -278,7 +279,7 @@ TEST_F(DatabaseSession, IsPatientWithOthersAfterAnOutageOrItsOwnPause) {
 }
 
 TEST(IdentityFile, ReadsVersionOneAndNoPartOfIt) {
-  std::ifstream file(SR_TEST_DIR "/golden/database-1", std::ios::binary);
+  std::ifstream file(test_paths::golden("database-1"), std::ios::binary);
   const Bytes content(std::istreambuf_iterator<char>(file), {});
   const KnownTables known = *read_identity_file(content);
   EXPECT_EQ(known.location, "127.0.0.1:5432/app/supervisorring");

@@ -12,6 +12,7 @@
 #include "supervision/timers/activation_guard.h"
 #include "supervision/timers/sender_cache.h"
 #include "supervisorring/external_format.h"
+#include "test_paths.h"
 #include "worker/server/message_table.h"
 
 namespace supervisorring::messages_test {
@@ -168,7 +169,7 @@ TEST_F(AHangingActivation, LeavesNoMarksOnceItHasSucceeded) {
 }
 
 TEST(ActivationMarks, OfVersion1AreRead) {
-  std::ifstream file(SR_TEST_DIR "/golden/activation-mark-1.term", std::ios::binary);
+  std::ifstream file(test_paths::golden("activation-mark-1.term"), std::ios::binary);
   const Term stored = decode_whole(Bytes(std::istreambuf_iterator<char>(file), {})).value();
   const ActivationMark mark = ActivationMark::from(stored[0], stored[1]).value_or(ActivationMark{});
   EXPECT_EQ(mark.count, 2);

@@ -6,6 +6,7 @@
 #include <iterator>
 
 #include "supervisorring/external_format.h"
+#include "test_paths.h"
 
 namespace supervisorring::message_rows_test {
 namespace {
@@ -41,7 +42,7 @@ TEST(MessageRows, StoreTheirNotesInTheId) {
 }
 
 TEST(MessageRows, KeepTheIncarnationOfAStoredMark) {
-  std::ifstream file(SR_TEST_DIR "/golden/messages-1-marked-in.term", std::ios::binary);
+  std::ifstream file(test_paths::golden("messages-1-marked-in.term"), std::ios::binary);
   const Term stored = decode_whole(Bytes(std::istreambuf_iterator<char>(file), {})).value();
 
   const MessageRow row = MessageRow::decode(stored);

@@ -23,6 +23,8 @@ function(sr_unity target)
     UNITY_BUILD ${SUPERVISORRING_UNITY} UNITY_BUILD_BATCH_SIZE 0)
 endfunction()
 
+include(cnode/compiling.cmake)
+
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)

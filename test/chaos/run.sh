@@ -45,7 +45,11 @@ compile() {
   source=$here/$1.cpp target=$out/$1-$2
   shift 2
   if [ ! -f "$target" ]; then
-    "${CXX:-g++}" -std=c++20 -Wall -Wextra "$@" "$source" -o "$target.$$" || exit
+    # The cache takes only a command that does not link.
+    "$root/scripts/cached" "${CXX:-g++}" -std=c++20 -Wall -Wextra "$@" -c "$source" \
+      -o "$target.$$.o" || exit
+    "${CXX:-g++}" "$@" "$target.$$.o" -o "$target.$$" || exit
+    rm "$target.$$.o"
     mv "$target.$$" "$target"
   fi
   echo "$target"

@@ -152,7 +152,9 @@ END
   chmod +x reuse-object
   cd my_app
   echo "config :supervisorring, workers: [\"$package/priv/libcounter.so\"]" >>config/runtime.exs
-  succeeds PATH="$PATH" CMAKE_CXX_COMPILER_LAUNCHER="$dir/reuse-object" mix run -e "$mix_call"
+  # The checkout's build may have used lld, which most users lack.
+  succeeds PATH="$PATH" CMAKE_CXX_COMPILER_LAUNCHER="$dir/reuse-object" LDFLAGS=-fuse-ld=bfd \
+    mix run -e "$mix_call"
   printed "compiling ringnode, because config/runtime.exs sets 'workers'"
   # The C++ class has taken the module's place, and it counts on from its id.
   printed "counted 42"

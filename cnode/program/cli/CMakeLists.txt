@@ -36,10 +36,12 @@ foreach(program ringnode ringnode_portable)
 
   # musl takes the stack size of threads from here, and would otherwise give them 128 KiB.
   target_link_options(${program} PRIVATE LINKER:-z,stack-size=8388608)
-  # A shared SQLite would take the place of one that a worker has compiled in.
+  # A shared SQLite would take the place of one that a worker has compiled in. So would
+  # exported symbols, and lld exports those that a shared library on its command line also has.
   if(SR_STATIC_SQLITE)
     target_link_options(${program} PRIVATE
-      LINKER:--whole-archive,${SR_STATIC_SQLITE},--no-whole-archive,--as-needed)
+      LINKER:--whole-archive,${SR_STATIC_SQLITE},--no-whole-archive,--as-needed
+      LINKER:--exclude-libs,libsqlite3.a)
   endif()
 endforeach()
 install(TARGETS ringnode RUNTIME COMPONENT ringnode)

@@ -18,8 +18,12 @@ compile(Source, Flags) ->
                         "workers_" ++ integer_to_list(erlang:phash2(Flags))),
     Object = filename:join(Dir, "lib" ++ filename:basename(Source, ".cpp") ++ ".so"),
     ok = filelib:ensure_dir(Object),
-    Compile = lists:join(" ", ["g++ -std=c++20 -shared -fPIC -I", root() ++ "/cnode/include",
-                               filename:join(root(), Source), "-o", Object | Flags]),
-    Built = os:cmd(["(flock 9; [ -f ", Object, " ] || ", Compile, ") 2>&1 9>", Object, ".lock"]),
+    %% The cache takes only a command that has one source, and does not link.
+    Compiler = "g++ -std=c++20 -fPIC -I " ++ root() ++ "/cnode/include",
+    Compile = lists:join(" ", ["scripts/cached", Compiler, "-c", Source, "-o", Object ++ ".o"
+                               | [Flag || Flag <- Flags, filename:extension(Flag) =/= ".cpp"]]),
+    Link = lists:join(" ", [Compiler, "-shared", Object ++ ".o", "-o", Object | Flags]),
+    Built = os:cmd(["(cd ", root(), "; flock 9; [ -f ", Object, " ] || { ", Compile, " && ", Link,
+                    "; }) 2>&1 9>", Object, ".lock"]),
     filelib:is_regular(Object) orelse error({not_built, Built}),
     Object.

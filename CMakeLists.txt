@@ -15,13 +15,7 @@ find_package(GTest QUIET)
 option(SUPERVISORRING_TESTS "build the C++ tests" ${GTest_FOUND})
 option(SUPERVISORRING_BENCH "build the benchmarks" OFF)
 option(SUPERVISORRING_UNITY
-  "compile the sources of a module together: less time from scratch, more after a change" OFF)
-
-# The headers take up to ten seconds in each translation unit, so a target has only one.
-function(sr_unity target)
-  set_target_properties(${target} PROPERTIES
-    UNITY_BUILD ${SUPERVISORRING_UNITY} UNITY_BUILD_BATCH_SIZE 0)
-endfunction()
+  "compile the sources of a module together: less time from scratch" OFF)
 
 include(cnode/compiling.cmake)
 

@@ -29,15 +29,13 @@ function(sr_module name)
   target_link_libraries(sr_${name} PUBLIC sr_headers ${arg_USES})
   install(TARGETS sr_${name} EXPORT supervisorring ARCHIVE)
 
-  sr_unity(sr_${name})
-  set_target_properties(sr_${name} PROPERTIES UNITY_BUILD_MODE GROUP)
-  set_source_files_properties(${sources} PROPERTIES UNITY_GROUP ${name})
   foreach(part ${arg_APART})
     set(matching ${sources})
     list(FILTER matching INCLUDE REGEX "^${name}/${part}")
     string(MAKE_C_IDENTIFIER ${part} group)
     set_source_files_properties(${matching} PROPERTIES UNITY_GROUP ${group})
   endforeach()
+  sr_unity(sr_${name})
   # A build of one source at a time has no precompiled header, and so shows a missing include.
   # sr_otp has -O2, and newer versions of g++ refuse its header for the others, which have -O1.
   if(SUPERVISORRING_UNITY AND name MATCHES "^(otp|cluster)$")
@@ -74,7 +72,7 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS api/http/page.htm
 file(READ api/http/page.html SR_PAGE)
 configure_file(api/http/page_text.cpp.in page_text.cpp @ONLY)
 target_sources(sr_api PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/page_text.cpp)
-set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/page_text.cpp PROPERTIES UNITY_GROUP api)
+set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/page_text.cpp PROPERTIES UNITY_GROUP main)
 
 target_include_directories(sr_storage SYSTEM PRIVATE ${XXHASH_INCLUDE_DIR})
 # libpq is loaded at run time (storage/libpq/libpq.h), so only its header is needed here.

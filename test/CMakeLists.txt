@@ -91,7 +91,6 @@ endforeach()
 target_sources(ringsim_mutants PRIVATE sim/mutants_main.cpp)
 set_source_files_properties(sim/mutants_main.cpp PROPERTIES UNITY_GROUP mutants_of_others)
 sr_unity(ringsim_mutants)
-set_target_properties(ringsim_mutants PROPERTIES UNITY_BUILD_MODE GROUP)
 target_link_options(ringsim_mutants PRIVATE LINKER:--allow-multiple-definition)
 target_compile_definitions(ringsim_mutants PRIVATE SUPERVISORRING_MUTANTS)
 target_link_libraries(ringsim_mutants PRIVATE sr_sim)
@@ -100,7 +99,9 @@ add_test(NAME ringsim_mutants COMMAND ringsim_mutants)
 # The replicated map with one rule left out after the other, each of which its judge has to report.
 file(GLOB replica_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/cnode/storage/spec_map/*.cpp)
 add_executable(replica_mutants ${replica_sources} unit/storage/spec_map/lives_test.cpp)
-sr_unity(replica_mutants)
+# It has no groups, since its last source has the one of unit_tests.
+set_target_properties(replica_mutants PROPERTIES
+  UNITY_BUILD ${SUPERVISORRING_UNITY} UNITY_BUILD_BATCH_SIZE 0)
 target_compile_definitions(replica_mutants PRIVATE SUPERVISORRING_MUTANTS)
 target_link_libraries(replica_mutants PRIVATE sr_otp GTest::gtest GTest::gtest_main)
 add_test(NAME replica_mutants COMMAND replica_mutants)
@@ -122,7 +123,6 @@ foreach(program unit_tests node_tests)
     sr_sim sr_test_paths ErlInterface::ei prometheus-cpp::core
     GTest::gtest GTest::gtest_main)
   target_include_directories(${program} PRIVATE unit)
-  sr_unity(${program})
 endforeach()
 # The tests of modules that need the same headers are one translation unit.
 foreach(group cluster_spec.map manager_handoff_embedded_postgres
@@ -132,7 +132,8 @@ foreach(group cluster_spec.map manager_handoff_embedded_postgres
   list(FILTER sources INCLUDE REGEX "/unit/(storage/|placement/)?(${folders})/")
   set_source_files_properties(${sources} PROPERTIES UNITY_GROUP ${group})
 endforeach()
-set_target_properties(unit_tests PROPERTIES UNITY_BUILD_MODE GROUP)
+sr_unity(unit_tests)
+sr_unity(node_tests)
 if(NOT SUPERVISORRING_UNITY)
   target_precompile_headers(unit_tests PRIVATE <gtest/gtest.h> <functional> <map> <memory>)
 endif()

@@ -147,7 +147,11 @@ workers_get_a_compiled_program() {
   cat >reuse-object <<END
 #!/bin/bash
 [[ \$* =~ \ -o\ (cnode/[^ ]+) ]] || exec "\$@"
-exec cp "$build/\${BASH_REMATCH[1]}" "\${BASH_REMATCH[1]}"
+object=\${BASH_REMATCH[1]}
+[[ \$object = */Unity/* ]] || exec cp "$build/\$object" "\$object"
+# The checkout has the edited sources of a unit in a second object file.
+parts=\$(grep -oE "\${object%_cxx.cxx.o}(_edited)?_cxx.cxx.o" "$build/build.ninja" | sort -u)
+cd "$build" && exec ld -r \$parts -o "\$OLDPWD/\$object"
 END
   chmod +x reuse-object
   cd my_app

@@ -145,8 +145,7 @@ newer-otp: ## install OTP 27 and 29 for the tests
 	@.ci/newer-otp
 
 lint-tools: ## install the tools of the static checks
-	@scripts/setup clang-format clang-22 clang-tidy-22 shellcheck erlang-dialyzer libzstd-dev \
-	  clang-16 libclang-rt-16-dev
+	@scripts/setup clang-format clang-22 clang-tidy-22 shellcheck erlang-dialyzer libzstd-dev ccache
 
 # The checks of new files: all, or make lint-new CHECKS="xref dialyzer". .ci/lint names them.
 lint-new: lint-tools ## run the checks of new files
@@ -154,12 +153,8 @@ lint-new: lint-tools ## run the checks of new files
 
 # clang-tidy with the checks of .clang-tidy. Version 22 skips system headers, which makes it three
 # times as fast as version 16.
-tidy: setup ## run clang-tidy
-	@scripts/setup clang-tidy-22
-	@cmake --preset debug -DSUPERVISORRING_TESTS=OFF -DSUPERVISORRING_UNITY=ON \
-	  -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON -B _build/lint >/dev/null
-	@run-clang-tidy-22 -quiet -p _build/lint -j $(JOBS) \
-	  -extra-arg=-Wno-unused-command-line-argument cnode 2>/dev/null
+tidy: lint-tools ## run clang-tidy
+	@.ci/lint clang_tidy
 
 test-cpp: configure-tests ## run the C++ tests
 	@cmake --build $(BUILD) -j $(JOBS)
@@ -252,7 +247,7 @@ format: ## format the code
 
 # clang-tidy, cross references and Dialyzer. Takes minutes; the first run also makes Dialyzer's
 # table.
-lint: erl tidy lint-new ## run all static checks
+lint: erl lint-new ## run all static checks
 	@rebar3 xref
 	@rebar3 dialyzer
 
@@ -269,7 +264,7 @@ asan tsan: setup ## run the C++ tests with sanitizers
 # Every fuzz harness for a minute, or SECONDS, guided by coverage. Inputs that reach something new
 # are kept in _build/fuzz/corpus, those that fail in _build/fuzz/found.
 fuzz: setup ## run each fuzz harness for SECONDS
-	@scripts/setup clang-16 libclang-rt-16-dev
+	@scripts/setup clang-22 libclang-rt-22-dev
 	@cmake --preset fuzz >/dev/null
 	@cmake --build _build/fuzz -j $(JOBS) --target fuzz_programs
 	@test/fuzz/run.sh _build/fuzz $(or $(SECONDS),60)

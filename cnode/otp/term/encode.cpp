@@ -194,7 +194,7 @@ class Encoder {
 
   Writer& out_;
   AtomEncoding encoding_;
-  Run run_;                   // what is being written
+  Run run_{};                 // what is being written
   SmallStack<Run, 16> runs_;  // what follows it
 };
 

@@ -5,7 +5,8 @@
 #   suite.sh NAME_SUITE-29    Its BEAM nodes run OTP 29 (`make newer-otp`).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-suite=$1 app=$PWD/_build/test/lib/supervisorring logs=$PWD/_build/test/logs/$1 status=0
+suite=$1 ebin=$PWD/_build/test/ct logs=$PWD/_build/test/logs/$1 status=0
+app=$PWD/_build/default/lib/supervisorring
 ELIXIR_LIB=$(<_build/test/elixir_lib)
 export ELIXIR_LIB COMPILED_WORKERS=$PWD/_build/test/workers
 if [[ $suite = *-* ]]; then
@@ -22,7 +23,7 @@ rm -rf "$logs" && mkdir -p "$logs"
 # The program ct_run would give every node the same name. The hooks and the factor are those of
 # ct_opts in rebar.config.
 erl +sbwt none +sbwtdcpu none +sbwtdio none -noshell -s ct_run script_start -s erlang halt \
-  -no_auto_compile -pa "$app/ebin" "$app/test/ct" -dir "$app/test/ct" -suite "${suite%-*}" \
+  -no_auto_compile -pa "$app/ebin" "$ebin" -dir "$ebin" -suite "${suite%-*}" \
   -logdir "$logs" -ct_hooks cluster_hook and skip_report -multiply_timetraps 4 \
   >"$logs/output" 2>&1 </dev/null || status=$?
 echo "$suite: $(grep -a 'TEST COMPLETE' "$logs/output" | sed 's/.*COMPLETE, //') ($SECONDS s)"

@@ -52,6 +52,7 @@ test_release() {
 # the same, and its data directories, as after an upgrade.
 mix_releases() {
   rebar3 ct --compile_only >/dev/null
+  for each in "$@"; do on "$each" rebar3 ct --compile_only >/dev/null; done
   RELEASES=$(printf "$systems/%s " "$@") unshare --mount --net --pid --fork --kill-child \
     --mount-proc sh -euc '
       ip link set lo up

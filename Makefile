@@ -16,7 +16,7 @@ test test-all test-extra test-releases check lint-new: \
   release-binaries static-arm64 app-package-arm64 test-platforms test-arm64 test-macos \
   test test-all test-extra tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim \
-  clean uptime help configure-tests main-tests
+  clean uptime help configure-tests prepare-tests docs-tools
 
 all: setup erl ## install what is missing, and build the application
 
@@ -114,30 +114,30 @@ check: build lint-tools ## run the quick checks and a few tests
 	@test/ct/run.sh $(CHECK_SUITES:%=%_SUITE)
 	@echo "The quick checks passed. 'make test-all' runs CI's tests, and 'make lint' all checks."
 
-# test/system_tests.cmake lists the tests with BEAM nodes, and explains the slots. A run ends with a
-# list of what has failed, or of what was skipped and why.
+# test/system_tests.cmake lists the tests with BEAM nodes, and explains the slots. CTest builds the
+# C++ tests while it runs the others.
 CTEST = MAKEFLAGS= test/with-skip-report ctest --test-dir $(BUILD) -C System \
-  -j $(SLOTS) --output-on-failure --no-tests=error
+  -j $(SLOTS) --output-on-failure --no-tests=error --no-label-summary
 
-main-tests: setup erl configure-tests
-	@cmake --build $(BUILD) -j $(JOBS) --target main_tests
+# This also brings the list of tests up to date.
+prepare-tests: setup erl configure-tests
+	@cmake --build $(BUILD) -j $(JOBS) --target ringnode
 
 # Most unit tests, a suite or more for each part, ExUnit, and some seeds of the simulator and chaos.
-test: main-tests ## run the main tests, with fixed seeds
+test: prepare-tests ## run the main tests, with fixed seeds
 	@$(CTEST) --label-exclude 'long|extra'
 
-# Those, and then the other suites, more seeds, the upgrades, and dependent projects.
-test-all: test build ## also run the long tests, and fresh seeds
-	@$(CTEST) --label-regex long
+# Those, the other suites, more seeds, the upgrades, dependent projects and the documentation.
+test-all: prepare-tests docs-tools ## also run the long tests, and fresh seeds
+	@$(CTEST) --label-exclude extra
 
-# CI has no time for these: more seeds, the deploys, the Debian packages, the last release's tests
-# and more on OTP 29. The suite for ARM64 needs `make test-arm64`.
-test-extra: build ## run the tests that test-all leaves out
-	@scripts/setup $(DOCS_TOOLS)
+# CI has no time for these: more seeds, the deploys, the Debian packages and more on OTP 29. The
+# suite for ARM64 needs `make test-arm64`.
+test-extra: prepare-tests docs-tools ## run the tests that test-all leaves out
 	@$(CTEST) --label-regex extra -E arm64
 
 # PostgreSQL, Chromium, Node.js and promtool. The tests that need a missing one are skipped.
-test-tools: ## install the optional tools of the tests
+test-tools: docs-tools ## install the optional tools of the tests
 	@.ci/test-tools
 
 # With these, `make test-all` also runs suites and ExUnit on OTP 29, and upgrades to it.
@@ -160,7 +160,7 @@ test-cpp: configure-tests ## run the C++ tests
 	@cmake --build $(BUILD) -j $(JOBS)
 	@ctest --test-dir $(BUILD) -j $(SLOTS) --output-on-failure
 
-test-erl: build ## run all Common Test suites
+test-erl: prepare-tests ## run all Common Test suites
 	@$(CTEST) -R _SUITE
 
 test-elixir: erl configure-tests ## run the ExUnit tests
@@ -231,13 +231,14 @@ uptime: setup erl ## check that routine work leaves nothing behind
 	  cat _build/test/logs/$$suite/output || exit 1; done
 
 # HTML in _build/docs: the pages, the Elixir and Erlang modules, the C++ classes.
-DOCS_TOOLS = doxygen doxygen-awesome-css
-docs: erl ## build the HTML documentation
-	@scripts/setup $(DOCS_TOOLS)
+docs: erl docs-tools ## build the HTML documentation
 	@rm -rf _build/docs && mkdir -p _build/docs/modules
 	@escript docs/html/modules.escript _build/default/lib/supervisorring _build/docs/modules
 	@doxygen docs/html/Doxyfile
 	@echo "file://$(CURDIR)/_build/docs/index.html"
+
+docs-tools:
+	@scripts/setup doxygen doxygen-awesome-css
 
 # All C++ files and the new Elixir files. Erlang keeps to .editorconfig by hand.
 format: ## format the code

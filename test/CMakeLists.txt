@@ -159,6 +159,14 @@ set_tests_properties(ringsim ringsim_killed ringsim_servers ringsim_deploys ring
   ringsim_bank_without_receipts ringsim_lasting ringsim_mutants replica_mutants story unit_node
   PROPERTIES LABELS long)
 
+# With `-C System`, CTest builds the programs itself (system_tests.cmake).
+get_directory_property(tests TESTS)
+set_tests_properties(${tests} PROPERTIES FIXTURES_REQUIRED main_tests)
+set_tests_properties(ringsim_mutants replica_mutants story unit_node
+  PROPERTIES FIXTURES_REQUIRED everything)
+# It would otherwise run alone at the end of `make test`.
+set_tests_properties(unit PROPERTIES COST 500)
+
 # A full build checks that the code for macOS compiles.
 set_target_properties(ringnode_portable PROPERTIES EXCLUDE_FROM_ALL OFF)
 

@@ -2,8 +2,8 @@
 # them only with `-C System`. Those with the label `long` are left to `make test-all`. Those with
 # the label `extra` are left to `make test-extra` and `make test-platforms`.
 #
-# The Makefile gives CTest seven slots for every two CPUs. A test that computes takes three, one
-# that mostly waits for its nodes two, and a build at a low priority one.
+# The Makefile gives CTest seven slots for every two CPUs. A test that computes takes three. One
+# that mostly waits for its nodes takes one, and so does a build at a low priority.
 
 # sr_system_test(NAME [LONG | EXTRA] [WAITS] [LOCK RESOURCE] [NEEDS FIXTURE] COMMAND ...)
 # The command runs in the root of the project, and may begin with VARIABLE=VALUE.
@@ -23,25 +23,49 @@ function(sr_system_test name)
     set_tests_properties(${name} PROPERTIES COST 1000)
   endif()
   if(arg_WAITS)
-    set_tests_properties(${name} PROPERTIES PROCESSORS 2)
+    set_tests_properties(${name} PROPERTIES PROCESSORS 1)
   endif()
 endfunction()
 
-# ---- fresh seeds of the simulator --------------------------------------------------------------
+# ---- builds ------------------------------------------------------------------------------------
 
-set(fresh $<TARGET_FILE:ringsim> --seeds 0 --fresh)
-sr_system_test(ringsim_fresh LONG COMMAND ${fresh})
-sr_system_test(ringsim_fresh_serverring LONG COMMAND ${fresh} --serverring)
-sr_system_test(ringsim_fresh_mixed LONG COMMAND ${fresh} --class mixed --steps 24)
-foreach(class servers deploys bank durable lasting)
-  sr_system_test(ringsim_fresh_${class} LONG COMMAND ${fresh} --class ${class})
-endforeach()
+# Each is a fixture, so the tests that do not need it run meanwhile.
 
-# ---- Common Test -------------------------------------------------------------------------------
+# Only one Ninja can run in a folder. The higher `cost` goes first.
+function(sr_build fixture cost)
+  sr_system_test(build_${fixture} ${ARGN} LOCK ninja)
+  set_tests_properties(build_${fixture} PROPERTIES
+    FIXTURES_SETUP ${fixture} COST ${cost} TIMEOUT 3600)
+endfunction()
+sr_build(main_tests 1900 COMMAND test/build.sh main_tests)
+sr_build(clients 1800 LONG COMMAND test/build.sh client_tests chaos_client)
+sr_build(everything 1700 LONG COMMAND test/build.sh all)
 
 # Each folder of ct/ has at least one of these.
 set(main_suites checkpoint child commands connected dist distributed_supervisor everyday exec
   gen_serverring handoff_cpp layers messages mixed server server_habits shim two_languages)
+list(TRANSFORM main_suites APPEND _SUITE OUTPUT_VARIABLE modules)
+sr_system_test(compile_main_suites COMMAND test/ct/compile.sh ${modules})
+set_tests_properties(compile_main_suites PROPERTIES FIXTURES_SETUP main_suites COST 2000)
+sr_system_test(compile_suites LONG NEEDS main_suites COMMAND test/ct/compile.sh --other-suites)
+set_tests_properties(compile_suites PROPERTIES FIXTURES_SETUP suites COST 2000)
+
+sr_system_test(build_last_release LONG COMMAND .ci/in-background 5 test/releases/build.sh)
+set_tests_properties(build_last_release PROPERTIES
+  FIXTURES_SETUP last_release PROCESSORS 1 TIMEOUT 3600)
+
+# ---- fresh seeds of the simulator --------------------------------------------------------------
+
+set(fresh LONG NEEDS main_tests COMMAND $<TARGET_FILE:ringsim> --seeds 0 --fresh)
+sr_system_test(ringsim_fresh ${fresh})
+sr_system_test(ringsim_fresh_serverring ${fresh} --serverring)
+sr_system_test(ringsim_fresh_mixed ${fresh} --class mixed --steps 24)
+foreach(class servers deploys bank durable lasting)
+  sr_system_test(ringsim_fresh_${class} ${fresh} --class ${class})
+endforeach()
+
+# ---- Common Test -------------------------------------------------------------------------------
+
 # `make test-macos` runs the tests with the label `portable`.
 set(portable_suites ${main_suites} data_dir port quarantine)
 # It uses /dev/fd, which Linux has only through /proc.
@@ -49,22 +73,22 @@ list(REMOVE_ITEM portable_suites commands)
 set(suites_on_otp_29 bystanders calls_in_moves checkpoint one_member server_habits)
 set(extra_suites_on_otp_29 guest membership server)
 
-sr_system_test(compile_suites COMMAND test/ct/compile.sh)
-set_tests_properties(compile_suites PROPERTIES FIXTURES_SETUP suites RUN_SERIAL TRUE COST 2000)
 file(GLOB suites CONFIGURE_DEPENDS ct/*/*_SUITE.erl)
 list(TRANSFORM suites REPLACE ".*/(.*)_SUITE.erl" "\\1")
 foreach(suite ${suites})
-  set(length LONG)
+  set(options LONG NEEDS suites)
   if(suite IN_LIST main_suites)
-    set(length "")
+    set(options NEEDS main_suites)
   elseif(suite STREQUAL "arm64")
-    set(length EXTRA)
+    set(options EXTRA NEEDS suites)
   endif()
-  sr_system_test(${suite}_SUITE ${length} WAITS NEEDS suites
-    COMMAND test/ct/suite.sh ${suite}_SUITE)
+  sr_system_test(${suite}_SUITE ${options} WAITS COMMAND test/ct/suite.sh ${suite}_SUITE)
 endforeach()
 # The longest of the main suites would otherwise run alone at the end.
 set_tests_properties(mixed_SUITE messages_SUITE PROPERTIES COST 500)
+set_property(TEST twin_SUITE APPEND PROPERTY FIXTURES_REQUIRED clients)
+set_property(TEST removal_SUITE rows_SUITE runbook_SUITE
+  APPEND PROPERTY FIXTURES_REQUIRED last_release)
 # `make uptime` also runs it with PostgreSQL.
 set_tests_properties(uptime_SUITE PROPERTIES ENVIRONMENT STORE=embedded)
 foreach(suite ${suites_on_otp_29} ${extra_suites_on_otp_29})
@@ -112,8 +136,8 @@ sr_chaos_test(chaos_large_store chaos EXTRA
 sr_chaos_test(chaos_5100012 chaos EXTRA WITH SEED=5100012 STATES=0)
 sr_chaos_test(chaos_durable chaos EXTRA WITH CLASS=durable SEED=13 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_far chaos LONG WITH CLASS=durable SEED=15)
-sr_chaos_test(chaos_lasting chaos LONG WITH CLASS=lasting SEED=5 SEEDS=2 JOBS=2)
-sr_chaos_test(chaos_lasting_more chaos EXTRA WITH CLASS=lasting SEED=7 SEEDS=2 JOBS=2)
+sr_chaos_test(chaos_lasting chaos LONG NEEDS clients WITH CLASS=lasting SEED=5 SEEDS=2 JOBS=2)
+sr_chaos_test(chaos_lasting_more chaos EXTRA NEEDS clients WITH CLASS=lasting SEED=7 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_supervisor chaos LONG WITH CLASS=supervisor SEED=1 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_supervisor_more chaos EXTRA WITH CLASS=supervisor SEED=3 SEEDS=4 JOBS=2)
 sr_chaos_test(chaos_isolation chaos LONG WITH CLASS=isolation SEED=1)
@@ -121,11 +145,6 @@ sr_chaos_test(chaos_slow_replies chaos EXTRA WITH CLASS=isolation EVENTS=slow_re
 sr_chaos_test(chaos_deadly_activation chaos EXTRA WITH CLASS=isolation EVENTS=poison SEED=101)
 sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824)
 sr_chaos_test(deploys_with_more_faults chaos EXTRA WITH SEED=1825)
-sr_system_test(build_last_release LONG COMMAND .ci/in-background 5 test/releases/build.sh)
-set_tests_properties(build_last_release PROPERTIES
-  FIXTURES_SETUP last_release PROCESSORS 1 TIMEOUT 3600)
-set_property(TEST removal_SUITE rows_SUITE runbook_SUITE
-  APPEND PROPERTY FIXTURES_REQUIRED last_release)
 # `make test-upgrade` also runs it with PostgreSQL.
 sr_chaos_test(upgrade upgrade LONG NEEDS last_release WITH STORE=embedded)
 sr_system_test(deploys EXTRA LOCK checkout
@@ -137,16 +156,18 @@ set(make make --no-print-directory -o setup -o erl -o priv JOBS=1)
 sr_system_test(released_programs LONG COMMAND test/releases/run.sh)
 sr_system_test(released_tests EXTRA LOCK checkout COMMAND test/releases/tests.sh --slice)
 sr_system_test(own_tools LONG COMMAND test/packages/own_tools.sh)
-sr_system_test(packages EXTRA LOCK checkout COMMAND ${make} test-packages)
-sr_system_test(dependency LONG LOCK checkout COMMAND ${make} test-dependency)
-sr_system_test(app_package LONG LOCK checkout COMMAND ${make} test-app-package)
+# These run Ninja themselves, so they wait until the builds have ended.
+sr_system_test(packages EXTRA LOCK checkout NEEDS everything COMMAND ${make} test-packages)
+sr_system_test(dependency LONG LOCK checkout NEEDS everything COMMAND ${make} test-dependency)
+sr_system_test(app_package LONG LOCK checkout NEEDS everything COMMAND ${make} test-app-package)
 sr_system_test(example LONG COMMAND ${make} test-example)
 sr_system_test(example-29 EXTRA COMMAND test/platforms/newest-elixir.sh shop)
 
 # ---- benchmarks --------------------------------------------------------------------------------
 
 if(SUPERVISORRING_BENCH)
-  sr_system_test(bench_smoke LONG COMMAND test/bench/smoke.sh ${PROJECT_BINARY_DIR})
+  sr_system_test(bench_smoke LONG NEEDS everything
+    COMMAND test/bench/smoke.sh ${PROJECT_BINARY_DIR})
   set_tests_properties(bench_smoke PROPERTIES RUN_SERIAL TRUE)
 endif()
 

@@ -20,4 +20,5 @@ add_dependencies(io_tests ringnode counter workers_without_entry workers_of_anot
 add_test(NAME io COMMAND sh -c
   "rm -f io.xml && $<TARGET_FILE:io_tests> --gtest_output=xml:io.xml && test -s io.xml")
 # Its sockets and clocks are real.
-set_tests_properties(io PROPERTIES TIMEOUT 300 RUN_SERIAL TRUE LABELS long)
+set_tests_properties(io PROPERTIES
+  TIMEOUT 300 RUN_SERIAL TRUE LABELS long FIXTURES_REQUIRED everything)

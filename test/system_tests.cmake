@@ -6,11 +6,13 @@
 # that mostly waits for its nodes takes one, and so does a build at a low priority.
 
 # sr_system_test(NAME [LONG | EXTRA] [WAITS] [LOCK RESOURCE] [NEEDS FIXTURE] COMMAND ...)
-# The command runs in the root of the project, and may begin with VARIABLE=VALUE.
+# The command runs in the root of the project, and may begin with VARIABLE=VALUE. CI adds up the
+# times of the tests for each value of the variable `kind`.
 function(sr_system_test name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "LONG;EXTRA;WAITS" "LOCK;NEEDS" COMMAND)
   add_test(NAME ${name} CONFIGURATIONS System WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
-    COMMAND env BUILD=${PROJECT_BINARY_DIR} ${arg_COMMAND})
+    COMMAND ${PROJECT_SOURCE_DIR}/.ci/stage ${kind}/${name}
+      env BUILD=${PROJECT_BINARY_DIR} ${arg_COMMAND})
   set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800
     RESOURCE_LOCK "${arg_LOCK}" FIXTURES_REQUIRED "${arg_NEEDS}")
   if(arg_LONG)
@@ -30,6 +32,7 @@ endfunction()
 # ---- builds ------------------------------------------------------------------------------------
 
 # Each is a fixture, so the tests that do not need it run meanwhile.
+set(kind builds)
 
 # Only one Ninja can run in a folder. The higher `cost` goes first.
 function(sr_build fixture cost)
@@ -56,6 +59,7 @@ set_tests_properties(build_last_release PROPERTIES
 
 # ---- fresh seeds of the simulator --------------------------------------------------------------
 
+set(kind fresh-simulations)
 set(fresh LONG NEEDS main_tests COMMAND $<TARGET_FILE:ringsim> --seeds 0 --fresh)
 sr_system_test(ringsim_fresh ${fresh})
 sr_system_test(ringsim_fresh_serverring ${fresh} --serverring)
@@ -66,6 +70,7 @@ endforeach()
 
 # ---- Common Test -------------------------------------------------------------------------------
 
+set(kind suites)
 # `make test-macos` runs the tests with the label `portable`.
 set(portable_suites ${main_suites} data_dir port quarantine)
 # It uses /dev/fd, which Linux has only through /proc.
@@ -102,6 +107,7 @@ endforeach()
 
 # ---- ExUnit ------------------------------------------------------------------------------------
 
+set(kind ExUnit)
 # The tests with this lock share the machine's epmd, or build in the project's directories.
 sr_system_test(elixir_servers LOCK checkout COMMAND elixir test/servers/server_test.exs)
 sr_system_test(legacy_stand_in LOCK checkout COMMAND sh -c "cd test/legacy && mix test")
@@ -114,6 +120,7 @@ set_property(TEST ${portable_suites} elixir elixir_servers APPEND PROPERTY LABEL
 
 # ---- chaos, deploys and upgrades (chaos/README.md) ---------------------------------------------
 
+set(kind chaos)
 # The load of a run keeps one CPU busy, so they take turns.
 function(sr_chaos_test name command)
   cmake_parse_arguments(PARSE_ARGV 2 arg "" "" WITH)
@@ -152,6 +159,7 @@ sr_system_test(deploys EXTRA LOCK checkout
 
 # ---- releases, packages and dependent projects -------------------------------------------------
 
+set(kind packages)
 set(make make --no-print-directory -o setup -o erl -o priv JOBS=1)
 sr_system_test(released_programs LONG COMMAND test/releases/run.sh)
 sr_system_test(released_tests EXTRA LOCK checkout COMMAND test/releases/tests.sh --slice)
@@ -166,6 +174,7 @@ sr_system_test(example-29 EXTRA COMMAND test/platforms/newest-elixir.sh shop)
 # ---- benchmarks --------------------------------------------------------------------------------
 
 if(SUPERVISORRING_BENCH)
+  set(kind benchmarks)
   sr_system_test(bench_smoke LONG NEEDS everything
     COMMAND test/bench/smoke.sh ${PROJECT_BINARY_DIR})
   set_tests_properties(bench_smoke PROPERTIES RUN_SERIAL TRUE)

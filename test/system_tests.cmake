@@ -162,8 +162,9 @@ sr_system_test(deploys EXTRA LOCK checkout
 set(kind packages)
 set(make make --no-print-directory -o setup -o erl -o priv JOBS=1)
 sr_system_test(released_programs LONG COMMAND test/releases/run.sh)
-sr_system_test(released_tests EXTRA LOCK checkout COMMAND test/releases/tests.sh --slice)
+sr_system_test(released_tests LONG LOCK checkout COMMAND test/releases/tests.sh --slice)
 sr_system_test(own_tools LONG COMMAND test/packages/own_tools.sh)
+sr_system_test(docs LONG LOCK checkout COMMAND ${make} docs)
 # These run Ninja themselves, so they wait until the builds have ended.
 sr_system_test(packages EXTRA LOCK checkout NEEDS everything COMMAND ${make} test-packages)
 sr_system_test(dependency LONG LOCK checkout NEEDS everything COMMAND ${make} test-dependency)

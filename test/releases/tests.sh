@@ -6,7 +6,7 @@
 #   tests.sh PART...    `guides`, `elixir`, `servers`, `shop`, or a suite such as child_SUITE
 #   tests.sh --slice    runs `servers`, and each part in which a line has changed or gone since
 #
-# The slice is for `make test-extra`. The other parts run anyway as today's tests.
+# The slice is for `make test-all`. The other parts run anyway as today's tests.
 # shellcheck disable=SC2016,SC2317  # xargs calls the functions, and the backticks are Markdown.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -35,12 +35,16 @@ public_suites() {
   grep -LwFf "$tree/internals" "$tree"/test/ct/*/*_SUITE.erl | xargs basename -a -s .erl
 }
 
+# Compiles the suites that it reads, and what all suites share.
 compile_suites() {
-  local app=$tree/_build/test/lib/supervisorring
+  local app=$tree/_build/test/lib/supervisorring suite sources
+  mapfile -t sources < <(find "$tree/test/ct" -maxdepth 2 -name '*.erl' ! -name '*_SUITE.erl')
+  while read -r suite; do sources+=("$tree"/test/ct/*/"$suite".erl); done
+
   mkdir -p "$app/test"
   cp -r "$tree/test/ct" "$app/test"
   ln -s "$root/_build/default/lib/supervisorring/ebin" "$root/priv" "$app"
-  erlc -W0 -pa "$app/ebin" -o "$app/test/ct" "$tree"/test/ct/*/*.erl
+  erlc -W0 -pa "$app/ebin" -o "$app/test/ct" "${sources[@]}"
   (cd "$tree/test/legacy" && MIX_ENV=prod mix compile >/dev/null)
   elixir -e 'IO.write(:code.lib_dir(:elixir))' >"$tree/_build/test/elixir_lib"
 }
@@ -117,7 +121,7 @@ case ${1:-} in
   --slice) parts=$(slice) ;;
   *) parts=$(printf '%s\n' "$@") ;;
 esac
-[[ $parts != *_SUITE* ]] || compile_suites
+[[ $parts != *_SUITE* ]] || grep _SUITE <<<"$parts" | compile_suites
 
 # These share the machine's epmd and a Mix project, whereas each suite has a cluster of its own.
 sed /_SUITE/d <<<"$parts" | judge_each 1 &

@@ -116,7 +116,7 @@ check: build lint-tools ## run the quick checks and a few tests
 
 # test/system_tests.cmake lists the tests with BEAM nodes, and explains the slots. CTest builds the
 # C++ tests while it runs the others.
-CTEST = MAKEFLAGS= test/with-skip-report ctest --test-dir $(BUILD) -C System \
+CTEST = MAKEFLAGS= test/with-verdict ctest --test-dir $(BUILD) -C System \
   -j $(SLOTS) --output-on-failure --no-tests=error --no-label-summary
 
 # This also brings the list of tests up to date.

@@ -1,6 +1,6 @@
 %% A Common Test hook that records skipped cases, and cases that checked less than their names say.
 %%
-%% Entries go to the file $SKIP_REPORT, which `make test' prints at its end (test/with-skip-report).
+%% Entries go to the file $SKIP_REPORT, which `make test' sums up at its end (test/with-verdict).
 %% Without that variable they are printed at once.
 -module(skip_report).
 

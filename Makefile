@@ -18,10 +18,14 @@ test test-all test-extra test-releases check lint-new: \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim \
   clean uptime help configure-tests prepare-tests docs-tools
 
+##@ Build
+
 all: setup erl ## install what is missing, and build the application
 
+# A line that begins with "##@" is the heading of a group.
 help:
-	@sed -nE 's/^([a-z -]+):.* ## /\1\t/p' $(MAKEFILE_LIST) | expand -t 25
+	@awk -F ':.* ## ' '/^##@ / { print "\n" substr($$0, 5) } \
+	  /^[a-z0-9 -]+:.* ## / { printf "  %-24s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 setup: ## install or name the missing tools and libraries
 	@scripts/setup
@@ -47,6 +51,35 @@ configure-tests: $(BUILD)/build.ninja
 PREFIX ?= /usr/local
 install: setup priv ## install the program, headers and library in PREFIX
 	@cmake --install $(BUILD) --prefix $(PREFIX) >/dev/null && echo "installed in $(PREFIX)"
+
+# The OTP application; its compile hook makes `priv`.
+erl: ## build the application
+	@rebar3 compile
+
+demo: setup erl ## start the demo
+	@test/demo/demo.sh
+
+demo-stop: ## stop the demo
+	@test/demo/demo.sh stop
+
+# The application, the program and the C++ tests.
+build: setup erl configure-tests ## build the application and the C++ tests
+	@cmake --build $(BUILD) -j $(JOBS)
+
+# HTML in _build/docs: the pages, the Elixir and Erlang modules, the C++ classes.
+docs: erl docs-tools ## build the HTML documentation
+	@rm -rf _build/docs && mkdir -p _build/docs/modules
+	@escript docs/html/modules.escript _build/default/lib/supervisorring _build/docs/modules
+	@doxygen docs/html/Doxyfile
+	@echo "file://$(CURDIR)/_build/docs/index.html"
+
+docs-tools:
+	@scripts/setup doxygen doxygen-awesome-css
+
+clean: ## delete what was built
+	@rm -rf _build priv/ringnode priv/lib*.so test/elixir/_build test/legacy/_build
+
+##@ Package
 
 # The program for every Linux. The linker warns of loading libraries, which it does not do.
 build_static = cmake --build $1 -j $(JOBS) --target ringnode_static >$1/static.log || \
@@ -92,19 +125,7 @@ release-binaries: package static
 	@scripts/package $(BUILD) _build/dist >/dev/null
 	@cd _build/dist && sha256sum * >SHA256SUMS && cat SHA256SUMS
 
-# The OTP application; its compile hook makes `priv`.
-erl: ## build the application
-	@rebar3 compile
-
-demo: setup erl ## start the demo
-	@test/demo/demo.sh
-
-demo-stop: ## stop the demo
-	@test/demo/demo.sh stop
-
-# The application, the program and the C++ tests.
-build: setup erl configure-tests ## build the application and the C++ tests
-	@cmake --build $(BUILD) -j $(JOBS)
+##@ Test
 
 # A first answer, within three minutes after `make build`.
 CHECK_SUITES = checkpoint child one_member shim
@@ -144,17 +165,7 @@ test-tools: docs-tools ## install the optional tools of the tests
 newer-otp: ## install OTP 27 and 29 for the tests
 	@.ci/newer-otp
 
-lint-tools: ## install the tools of the static checks
-	@scripts/setup clang-format clang-22 clang-tidy-22 shellcheck erlang-dialyzer libzstd-dev ccache
-
-# The checks of new files: all, or make lint-new CHECKS="xref dialyzer". .ci/lint names them.
-lint-new: lint-tools ## run the checks of new files
-	@.ci/lint $(CHECKS)
-
-# clang-tidy with the checks of .clang-tidy. Version 22 skips system headers, which makes it three
-# times as fast as version 16.
-tidy: lint-tools ## run clang-tidy
-	@.ci/lint clang_tidy
+##@ Test one part
 
 test-cpp: configure-tests ## run the C++ tests
 	@cmake --build $(BUILD) -j $(JOBS)
@@ -197,6 +208,8 @@ test-app-package: static ## use the package in new Mix and rebar3 projects
 test-example: erl ## test the ticket shop
 	@elixir test/example/ticket_shop.exs
 
+##@ Test other platforms
+
 # What CI has no time for. It needs Debian, micromamba, and root.
 test-platforms: test-arm64 test-macos ## run the next two targets
 
@@ -216,6 +229,34 @@ test-macos: setup erl configure-tests ## link for macOS, and run its code on Lin
 interop: setup erl ## run all tests on other releases of Debian
 	@test/interop/run.sh $(RELEASES)
 
+##@ Check the code
+
+# All C++ files and the new Elixir files. Erlang keeps to .editorconfig by hand.
+format: ## format the code
+	@scripts/setup clang-format
+	@{ git ls-files '*.h' '*.cpp'; .ci/new-files '*.h' '*.cpp' '*.cc'; } | xargs clang-format -i
+	@.ci/new-files '*.ex' '*.exs' | xargs -r mix format
+
+# clang-tidy, cross references and Dialyzer. Takes minutes; the first run also makes Dialyzer's
+# table.
+lint: erl lint-new ## run all static checks
+	@rebar3 xref
+	@rebar3 dialyzer
+
+# The checks of new files: all, or make lint-new CHECKS="xref dialyzer". .ci/lint names them.
+lint-new: lint-tools ## run the checks of new files
+	@.ci/lint $(CHECKS)
+
+# clang-tidy with the checks of .clang-tidy. Version 22 skips system headers, which makes it three
+# times as fast as version 16.
+tidy: lint-tools ## run clang-tidy
+	@.ci/lint clang_tidy
+
+lint-tools: ## install the tools of the static checks
+	@scripts/setup clang-format clang-22 clang-tidy-22 shellcheck erlang-dialyzer libzstd-dev ccache
+
+##@ Long runs
+
 # Real nodes that get no rest, as root: make soak MINUTES=60, SANITIZER=asan or tsan.
 soak: setup erl ## run a ring under load and faults for MINUTES
 	@[ -z "$(SANITIZER)" ] || { cmake --preset $(SANITIZER) >/dev/null && \
@@ -229,28 +270,6 @@ uptime: setup erl ## check that routine work leaves nothing behind
 	@for suite in uptime_SUITE $$([ ! -d _build/otp/29 ] || echo uptime_SUITE-29); do \
 	  CHEAP=$(or $(CHEAP),100000) COSTLY=$(or $(COSTLY),1000) test/ct/suite.sh $$suite && \
 	  cat _build/test/logs/$$suite/output || exit 1; done
-
-# HTML in _build/docs: the pages, the Elixir and Erlang modules, the C++ classes.
-docs: erl docs-tools ## build the HTML documentation
-	@rm -rf _build/docs && mkdir -p _build/docs/modules
-	@escript docs/html/modules.escript _build/default/lib/supervisorring _build/docs/modules
-	@doxygen docs/html/Doxyfile
-	@echo "file://$(CURDIR)/_build/docs/index.html"
-
-docs-tools:
-	@scripts/setup doxygen doxygen-awesome-css
-
-# All C++ files and the new Elixir files. Erlang keeps to .editorconfig by hand.
-format: ## format the code
-	@scripts/setup clang-format
-	@{ git ls-files '*.h' '*.cpp'; .ci/new-files '*.h' '*.cpp' '*.cc'; } | xargs clang-format -i
-	@.ci/new-files '*.ex' '*.exs' | xargs -r mix format
-
-# clang-tidy, cross references and Dialyzer. Takes minutes; the first run also makes Dialyzer's
-# table.
-lint: erl lint-new ## run all static checks
-	@rebar3 xref
-	@rebar3 dialyzer
 
 # All rows, or make bench ROWS="saves idle"; test/bench/run.sh names them.
 bench: setup erl configure-tests ## run the benchmarks, or ROWS of them
@@ -280,6 +299,3 @@ sim: setup configure-tests ## simulate SEEDS clusters of each class
 	do $(BUILD)/test/ringsim $$lives --seeds $(or $(SEEDS),1000) --fresh || exit 1; done
 
 -include test/chaos/chaos.mk
-
-clean: ## delete what was built
-	@rm -rf _build priv/ringnode priv/lib*.so test/elixir/_build test/legacy/_build

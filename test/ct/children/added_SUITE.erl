@@ -16,13 +16,28 @@
 suite() -> [{timetrap, {seconds, 120}}].
 
 all() ->
-    [every_form_of_child_spec_is_taken, what_does_not_start_is_not_kept,
-     nothing_is_lost_with_a_member, a_change_outlives_the_node_that_makes_it,
+    [every_form_of_child_spec_is_taken, {group, of_three}, {group, of_two},
+     a_change_outlives_the_node_that_makes_it,
      a_deleted_child_does_not_come_back, a_ring_that_was_killed_as_a_whole_runs_them_again,
      what_was_answered_outlives_the_whole_ring_again_and_again, a_list_of_ones_own_is_copied,
-     a_start_that_hangs_can_be_ended, many_are_started_at_once,
-     what_ended_normally_is_gone_everywhere, a_temporary_child_is_restarted_by_nothing,
+     many_are_started_at_once, what_ended_normally_is_gone_everywhere,
      beside_a_legacy_member_a_handler_is_needed].
+
+groups() ->
+    [{of_three, [what_does_not_start_is_not_kept, nothing_is_lost_with_a_member]},
+     {of_two, [a_start_that_hangs_can_be_ended, a_temporary_child_is_restarted_by_nothing]}].
+
+init_per_group(of_three, Config) -> shared_ring:start(ring_of(["add1", "add2", "add3"]), Config);
+init_per_group(of_two, Config) -> shared_ring:start(ring_of(["temp1", "temp2"]), Config).
+
+end_per_group(_Group, Config) -> shared_ring:stop(Config).
+
+ring_of(Names) ->
+    fun(Config) ->
+        Members = members(Names),
+        start(Members),
+        [{members, Members} | Config]
+    end.
 
 every_form_of_child_spec_is_taken(_Config) ->
     [Beam] = Members = members(["forms"]),
@@ -47,9 +62,8 @@ every_form_of_child_spec_is_taken(_Config) ->
                  in(Beam, fun() -> supervisorring:start_child(?SUP, "no spec") end)).
 
 %% A child is written into the list while it starts.
-what_does_not_start_is_not_kept(_Config) ->
-    Members = [Asked | _] = members(["not1", "not2", "not3"]),
-    start(Members),
+what_does_not_start_is_not_kept(Config) ->
+    Members = [Asked | _] = proplists:get_value(members, Config),
     Ids = lists:seq(1, 12),
     [?assertMatch({error, {not_today, _}},
                   in(Asked, fun() ->
@@ -66,9 +80,8 @@ what_does_not_start_is_not_kept(_Config) ->
 answer(What) -> What.
 
 %% With a file as the list, 84 of 200 children that four callers started were in it.
-nothing_is_lost_with_a_member(_Config) ->
-    Members = [_, _, Third] = members(["add1", "add2", "add3"]),
-    start(Members),
+nothing_is_lost_with_a_member(Config) ->
+    Members = [_, _, Third] = proplists:get_value(members, Config),
     Ids = start_from_all(Members, 200),
     ring_cluster:stop_beam(Third),
     [Asked | _] = Left = Members -- [Third],
@@ -225,9 +238,8 @@ what_ended_normally_is_gone_everywhere(_Config) ->
     await_running(First, [Again | Kept], [First, Second]).
 
 %% It could not be removed, and hung again after each restart of its node.
-a_start_that_hangs_can_be_ended(_Config) ->
-    Members = [First, Second] = members(["hang1", "hang2"]),
-    start(Members),
+a_start_that_hangs_can_be_ended(Config) ->
+    Members = [First, Second] = proplists:get_value(members, Config),
     Here = fun() -> #{here := State} = supervisorring:explain(?SUP, hang), State end,
     {_, Starter} = spawn_monitor(fun() ->
         exit(in(First, fun() ->
@@ -245,9 +257,8 @@ a_start_that_hangs_can_be_ended(_Config) ->
     end, [{none, false}, {none, false}], ?SETTLE_MS).
 
 %% It moves with the ring, and ends with its node.
-a_temporary_child_is_restarted_by_nothing(_Config) ->
-    Members = [#{node := Node} = First, Second] = members(["temp1", "temp2"]),
-    start(Members),
+a_temporary_child_is_restarted_by_nothing(Config) ->
+    [#{node := Node} = First, Second] = proplists:get_value(members, Config),
     ok = in(Second, fun() -> supervisorring:drain() end),
     Ids = lists:seq(1, 30),
     [{ok, _} = in(First, fun() ->

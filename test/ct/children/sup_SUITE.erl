@@ -13,27 +13,37 @@
 -define(JOIN_REFUSED, 6).
 
 all() ->
-    [every_counter_runs_on_its_owner, a_child_that_crashes_starts_again,
-     a_started_child_is_remembered_by_the_handler, a_child_without_handler_is_refused,
-     terminate_restart_and_delete_answer_as_otp, children_are_listed_and_counted,
-     the_local_supervisor_answers_as_otp, malformed_specs_answer_otps_terms,
-     one_of_a_thousand_starts_the_child,
+    [{group, on_one_ring},
      children_of_a_killed_node_run_elsewhere, children_come_home_with_their_state,
      a_join_at_the_start_loses_no_count, a_graceful_leave_loses_nothing,
-     a_late_supervisor_source_is_waited_for, a_node_without_the_factory_is_refused_at_join,
+     a_late_supervisor_source_is_waited_for,
      a_child_that_nothing_can_start_is_named, duplicate_ids_are_named,
      a_supervisor_that_failed_is_started_again, one_that_goes_on_failing_ends_the_programs].
 
-%% Every case has a source of its own and, but for the last ones, three nodes with all counters
-%% running. The names are the same in every case, so that it is known who owns what: each node
-%% owns some of the counters.
+%% Only the last three cases leave a count or a child behind.
+groups() ->
+    [{on_one_ring,
+      [a_child_that_crashes_starts_again, a_started_child_is_remembered_by_the_handler,
+       terminate_restart_and_delete_answer_as_otp, children_are_listed_and_counted,
+       the_local_supervisor_answers_as_otp, malformed_specs_answer_otps_terms,
+       a_node_without_the_factory_is_refused_at_join, every_counter_runs_on_its_owner,
+       a_child_without_handler_is_refused, one_of_a_thousand_starts_the_child]}].
+
+init_per_group(on_one_ring, Config) -> shared_ring:start(ring_for(on_one_ring), Config).
+end_per_group(on_one_ring, Config) -> shared_ring:stop(Config).
+
+%% A ring is a source and three nodes with all counters running. The names are the same in every
+%% ring, so that it is known who owns what: each node owns some of the counters.
 init_per_testcase(Case, Config) ->
     case lists:member(Case, [a_late_supervisor_source_is_waited_for,
                              a_child_that_nothing_can_start_is_named,
                              duplicate_ids_are_named]) of
         true -> Config;
-        false -> three_nodes(Case, [{beam, ring_cluster:start_beam("dev")} | Config])
+        false -> shared_ring:or_own(ring_for(Case), Config)
     end.
+
+ring_for(Case) ->
+    fun(Config) -> three_nodes(Case, [{beam, ring_cluster:start_beam("dev")} | Config]) end.
 
 three_nodes(Case, Config) ->
     Args = lists:append([["--top-intensity", "1/60"]

@@ -12,17 +12,28 @@
 -define(SETTLE_MS, 30000).
 
 all() ->
-    [every_counter_runs_on_its_owner, a_legacy_members_changes_reach_every_member,
-     a_programs_changes_reach_every_member, both_list_the_same_children,
-     a_function_for_a_programs_child_is_refused, a_function_for_a_legacy_members_child_runs_there,
-     a_program_passes_functions_on, a_program_names_the_handler, a_program_starts_what_it_is_handed,
+    [{group, on_one_ring},
      a_killed_program_comes_back, a_killed_legacy_member_comes_back,
      changes_while_members_come_and_go_leave_every_child_once,
      a_supervisor_stopped_on_a_legacy_member_ends_everywhere,
      a_supervisor_that_fails_on_a_program_ends_everywhere].
 
+%% The last case leaves a child behind.
+groups() ->
+    [{on_one_ring,
+      [every_counter_runs_on_its_owner, a_legacy_members_changes_reach_every_member,
+       a_programs_changes_reach_every_member, both_list_the_same_children,
+       a_function_for_a_programs_child_is_refused, a_function_for_a_legacy_members_child_runs_there,
+       a_program_passes_functions_on, a_program_names_the_handler,
+       a_program_starts_what_it_is_handed]}].
+
+init_per_group(on_one_ring, Config) -> shared_ring:start(fun ring/1, Config).
+end_per_group(on_one_ring, Config) -> shared_ring:stop(Config).
+
+init_per_testcase(_Case, Config) -> shared_ring:or_own(fun ring/1, Config).
+
 %% Two of each kind, the first of them also the one that the programs read the supervisor from.
-init_per_testcase(_Case, Config) ->
+ring(Config) ->
     Legacy = [#{node := N1} | _] =
         [start("legacy1", []), start("legacy2", [ring_cluster:node_name("legacy1")])],
     Programs = [start(Name, [N1]) || Name <- ["cpp1", "cpp2"]],

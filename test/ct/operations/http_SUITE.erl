@@ -13,9 +13,22 @@
 suite() -> [{timetrap, {seconds, 60}}].
 
 all() ->
-    [a_probe_follows_the_node, a_port_that_is_taken_stops_nobody, the_page_reads_the_node,
-     a_browser_shows_the_page, dashboard_and_alerts_name_what_there_is,
-     prometheus_takes_metrics_and_alerts, telemetry_hears_of_moves].
+    [a_probe_follows_the_node, a_port_that_is_taken_stops_nobody, {group, on_one_ring},
+     a_browser_shows_the_page, telemetry_hears_of_moves].
+
+groups() ->
+    [{on_one_ring, [the_page_reads_the_node, dashboard_and_alerts_name_what_there_is,
+                  prometheus_takes_metrics_and_alerts]}].
+
+init_per_group(on_one_ring, Config) -> shared_ring:start(fun beam_and_c_node/1, Config).
+end_per_group(on_one_ring, Config) -> shared_ring:stop(Config).
+
+%% Each is a ring of one.
+beam_and_c_node(Config) ->
+    Port = free_port:reserve(),
+    [Member] = dropin_kit:members(["http4"], #{http => address(Port)}),
+    {200, Metrics} = metrics("http6"),
+    [{member, {Member, Port}}, {metrics_of_c_node, Metrics} | Config].
 
 a_probe_follows_the_node(_Config) ->
     Port = free_port:reserve(),
@@ -38,9 +51,8 @@ a_port_that_is_taken_stops_nobody(_Config) ->
     [Member] = dropin_kit:members(["http3"], #{http => address(Port)}),
     ?assertMatch([_], dropin_kit:lines(Member, "cannot listen for HTTP on " ++ address(Port))).
 
-the_page_reads_the_node(_Config) ->
-    Port = free_port:reserve(),
-    [Member] = dropin_kit:members(["http4"], #{http => address(Port)}),
+the_page_reads_the_node(Config) ->
+    {Member, Port} = proplists:get_value(member, Config),
     Node = atom_to_list(maps:get(node, Member)),
     eventually(fun() -> is_in("All is well.", get(Port, "/state")) end, true, ?SETTLE_MS),
     ?assert(is_in("<title>supervisorring</title>", get(Port, "/"))),
@@ -104,10 +116,9 @@ axe() ->
     end.
 
 %% A C node and a member with servers on demand have every metric between them.
-dashboard_and_alerts_name_what_there_is(_Config) ->
-    {200, OfCNode} = metrics("http6"),
-    Port = free_port:reserve(),
-    [Beam] = dropin_kit:members(["http9"], #{http => address(Port)}),
+dashboard_and_alerts_name_what_there_is(Config) ->
+    OfCNode = proplists:get_value(metrics_of_c_node, Config),
+    {Beam, Port} = proplists:get_value(member, Config),
     server_kit:supervise(Beam, [{name, pool}, {on_demand, tally_server}]),
     {200, OfBeam} = get(Port, "/metrics"),
     Named = [Name || File <- ["dashboard.json", "alerts.yml"],
@@ -124,7 +135,7 @@ prometheus_takes_metrics_and_alerts(Config) ->
     case os:find_executable("promtool") of
         false -> missing("promtool");
         Promtool ->
-            {200, Metrics} = metrics("http7"),
+            Metrics = proplists:get_value(metrics_of_c_node, Config),
             File = filename:join(proplists:get_value(priv_dir, Config), "metrics"),
             ok = file:write_file(File, Metrics),
             ?assertEqual("0\n", os:cmd(Promtool ++ " check metrics < " ++ File ++

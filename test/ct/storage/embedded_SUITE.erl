@@ -19,11 +19,18 @@ suite() -> [{timetrap, {seconds, 120}}].
 
 all() ->
     [members_are_replaced_without_a_loss, a_leave_fails_while_nobody_has_the_data,
-     a_hung_bystander_holds_up_no_save, reading_an_unknown_id_stores_nothing,
-     a_damaged_state_is_repaired, a_damaged_key_replaces_the_file,
+     {group, on_one_ring}, a_damaged_state_is_repaired, a_damaged_key_replaces_the_file,
      without_a_good_copy_only_that_id_fails, an_overwrite_reaches_busy_servers,
      a_lone_member_refuses_a_damaged_log, a_damaged_list_is_repaired,
      an_exact_restore_removes_a_damaged_state].
+
+groups() ->
+    [{on_one_ring, [reading_an_unknown_id_stores_nothing, a_hung_bystander_holds_up_no_save]}].
+
+init_per_group(on_one_ring, Config) ->
+    shared_ring:start(fun(Marked) -> [{members, ring(?THREE, ?README)} | Marked] end, Config).
+
+end_per_group(on_one_ring, Config) -> shared_ring:stop(Config).
 
 members_are_replaced_without_a_loss(Config) ->
     [First | _] = Old = ring(?THREE, ?README),
@@ -55,8 +62,8 @@ a_leave_fails_while_nobody_has_the_data(_Config) ->
     ?assert(filelib:is_file(states_file("a"))).
 
 %% The saves and the activation succeed before the failure detector has dropped the bystander.
-a_hung_bystander_holds_up_no_save(_Config) ->
-    [Holder, _, Bystander] = ring(?THREE, ?README),
+a_hung_bystander_holds_up_no_save(Config) ->
+    [Holder, _, Bystander] = proplists:get_value(members, Config),
     [Active, Passive | _] = owned_by(Holder),
     eventually(Holder, fun() -> length(maps:get(voters, supervisorring:status())) end, 3, 10000),
     1 = call(Holder, Active, {add, 1}),
@@ -67,8 +74,8 @@ a_hung_bystander_holds_up_no_save(_Config) ->
         ?assertEqual(Before, in(Holder, View))
     end).
 
-reading_an_unknown_id_stores_nothing(_Config) ->
-    [First | _] = Members = ring(?THREE, ?README),
+reading_an_unknown_id_stores_nothing(Config) ->
+    [First | _] = Members = proplists:get_value(members, Config),
     [0 = call(First, Id, get) || Id <- lists:seq(1, 20)],
     [?assertMatch(#{states := 0}, saved(Member)) || Member <- Members].
 

@@ -41,6 +41,8 @@ function(sr_build fixture cost)
     FIXTURES_SETUP ${fixture} COST ${cost} TIMEOUT 3600)
 endfunction()
 sr_build(main_tests 1900 COMMAND test/build.sh main_tests)
+# This is the longest path of `make test`. With fewer slots it ends last, on one processor.
+set_tests_properties(build_main_tests PROPERTIES PROCESSORS 5)
 sr_build(clients 1800 LONG COMMAND test/build.sh client_tests chaos_client)
 sr_build(everything 1700 LONG COMMAND test/build.sh all)
 
@@ -49,7 +51,8 @@ set(main_suites checkpoint child commands connected dist distributed_supervisor 
   gen_serverring handoff_cpp layers messages mixed server server_habits shim two_languages)
 list(TRANSFORM main_suites APPEND _SUITE OUTPUT_VARIABLE modules)
 sr_system_test(compile_main_suites COMMAND test/ct/compile.sh ${modules})
-set_tests_properties(compile_main_suites PROPERTIES FIXTURES_SETUP main_suites COST 2000)
+set_tests_properties(compile_main_suites PROPERTIES
+  FIXTURES_SETUP main_suites COST 2000 PROCESSORS 2)
 sr_system_test(compile_suites LONG NEEDS main_suites COMMAND test/ct/compile.sh --other-suites)
 set_tests_properties(compile_suites PROPERTIES FIXTURES_SETUP suites COST 2000)
 

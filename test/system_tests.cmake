@@ -3,7 +3,7 @@
 # the label `extra` are left to `make test-extra` and `make test-platforms`.
 #
 # The Makefile gives CTest seven slots for every two CPUs. A test that computes takes three. One
-# that mostly waits for its nodes takes one, and so does a build at a low priority.
+# that mostly waits for its nodes takes two, and a build at a low priority takes one.
 
 # sr_system_test(NAME [LONG | EXTRA] [WAITS] [LOCK RESOURCE] [NEEDS FIXTURE] COMMAND ...)
 # The command runs in the root of the project, and may begin with VARIABLE=VALUE. CI adds up the
@@ -25,7 +25,7 @@ function(sr_system_test name)
     set_tests_properties(${name} PROPERTIES COST 1000)
   endif()
   if(arg_WAITS)
-    set_tests_properties(${name} PROPERTIES PROCESSORS 1)
+    set_tests_properties(${name} PROPERTIES PROCESSORS 2)
   endif()
 endfunction()
 

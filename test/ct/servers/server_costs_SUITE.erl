@@ -82,7 +82,10 @@ an_erasure_shares_the_next_write(Config) ->
         Before = Saves(),
         [transfer(Sender, Target, N) || N <- lists:seq(1, 20)],
         eventually(fun() -> messages_kit:list(Sender) end, []),
-        ?assertMatch(Count when Count > 40 andalso Count < 55, Saves() - Before)
+
+        %% The last erasure is in the store before its save has been answered and counted.
+        eventually(fun() -> Saves() - Before > 40 end, true),
+        ?assertMatch(Count when Count < 55, Saves() - Before)
     end).
 
 a_lost_erasure_repeats_no_message(Config) ->

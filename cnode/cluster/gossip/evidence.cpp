@@ -31,15 +31,32 @@ bool Evidence::disconnected(const Term& node) {
   return was_connected;
 }
 
-// Connections also close when two that were opened at once resolve, so one is opened again.
+// A closed connection proves nothing. Connections also close when two that were opened at once
+// resolve, and when anybody calls Node.disconnect/1.
 Evidence::Next Evidence::after_disconnect(const Term& node, bool was_connected, Instant now) {
   if (!was_connected && connect_at_.contains(node)) return Next::wait;
-  const auto trouble = troubles_.find(node);
-  const bool tried = trouble != troubles_.end() && trouble->second.reconnected > now - kRetryPause;
-  if (tried || (!was_connected && !just_woke(now))) return Next::give_up;
-  troubles_[node].reconnected = now;
-  peers_[node].reconnecting = true;
-  return Next::reconnect;
+  const auto known = troubles_.find(node);
+  const bool tried = known != troubles_.end() && known->second.reconnected > now - kRetryPause;
+  if (!was_connected && (tried || !just_woke(now))) return Next::give_up;
+
+  Trouble& trouble = troubles_[node];
+  trouble.reconnected = now;
+  if (!tried || !trouble.closing_since) trouble.closing_since = now;
+  if (!tried) {
+    peers_[node].reconnecting = true;
+    return Next::reconnect;
+  }
+
+  // Each closure voids the awaited acks, so missing() would never name this member.
+  if (now - *trouble.closing_since >= kSilenceAmidClosures) return Next::give_up;
+  connect_at_[node] = now + kReopenPause;
+  return Next::wait;
+}
+
+void Evidence::set_ours(const Term& node) {
+  peers_[node].is_ours = true;
+  if (const auto trouble = troubles_.find(node); trouble != troubles_.end())
+    trouble->second.closing_since.reset();
 }
 
 bool Evidence::may_connect(const Term& node, Instant now) {
@@ -65,8 +82,10 @@ std::vector<Term> Evidence::due_connects(Instant now) {
 
 bool Evidence::heard(const Term& node, Instant now) {
   peers_[node].heard = now;
-  if (const auto trouble = troubles_.find(node); trouble != troubles_.end())
+  if (const auto trouble = troubles_.find(node); trouble != troubles_.end()) {
     trouble->second.failures = 0;
+    trouble->second.closing_since.reset();
+  }
   return suspicions_.erase(node) > 0;
 }
 
@@ -166,6 +185,7 @@ std::vector<Term> Evidence::also_removed(const Term& third, const std::vector<Te
 void Evidence::failed(const Term& node, Instant now) {
   Trouble& trouble = troubles_[node];
   trouble.failed = now;
+  trouble.closing_since.reset();
   trouble.failures = std::min(trouble.failures + 1, kMostDoublings + 1);
   suspicions_.erase(node);
   peers_[node].reconnecting = false;

@@ -23,6 +23,10 @@ inline constexpr Duration kGossipInterval = std::chrono::seconds(1);  // as nano
 inline constexpr Duration kRetryPause = std::chrono::seconds(1);
 // A timer that is later than this says that the node was stopped.
 inline constexpr Duration kLateTick = std::chrono::milliseconds(250);
+// A connection that has closed twice within kRetryPause is opened again after this pause.
+inline constexpr Duration kReopenPause = std::chrono::milliseconds(20);
+// A member whose connections keep closing is silent when it has sent nothing on them for this long.
+inline constexpr Duration kSilenceAmidClosures = 2 * kGossipInterval;
 inline constexpr Duration kHeardRecently = std::chrono::seconds(5);
 // A member that fails again and again gets at most 2^5 times as long.
 inline constexpr int kMostDoublings = 5;
@@ -45,7 +49,7 @@ class Evidence {
   bool may_connect(const Term& node, Instant now);
   std::vector<Term> due_connects(Instant now);
   // A member of ours has spoken on the connection that is open: it understands news and digests.
-  void set_ours(const Term& node) { peers_[node].is_ours = true; }
+  void set_ours(const Term& node);
   bool is_ours(const Term& node) const { return is_connected(node) && peer(node).is_ours; }
 
   // ---- signs of life ----
@@ -105,6 +109,8 @@ class Evidence {
   struct Trouble {
     Instant reconnected = kNever, failed = kNever;
     int failures = 0;  // since it was heard
+    // The first of a series of closures, between which the member has not been heard.
+    std::optional<Instant> closing_since = {};
   };
   struct Suspicion {
     Instant since, until;

@@ -35,7 +35,8 @@ void Verdicts::disconnected(const Term& node, bool was_connected, Time time) {
     case Evidence::Next::reconnect: return me_.emit(Connect{node});
     case Evidence::Next::give_up:
       return found_down(node,
-                        was_connected ? "its connection closed again" : "it accepts no connection",
+                        was_connected ? "it closes each connection without an answer"
+                                      : "it accepts no connection",
                         time, Gossip::Audience::few);
   }
 }

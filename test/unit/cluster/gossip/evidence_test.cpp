@@ -19,6 +19,15 @@ TEST_F(RingEvidence, AMemberThatMissesOneAckAndAnswersThenStaysUp) {
   for (const auto& name : {kA, kB, kC}) EXPECT_FALSE(net.logged(name, " down, ")) << state();
 }
 
+TEST_F(RingEvidence, AMemberWhoseConnectionClosesOftenStaysUp) {
+  start_ring({kA, kB, kC});
+  for (int i = 0; i < 30; ++i) {
+    net.close_connections(kA, kB);
+    net.advance(milliseconds(200));
+  }
+  for (const auto& name : {kA, kB, kC}) EXPECT_FALSE(net.logged(name, " down, ")) << state();
+}
+
 TEST_F(RingEvidence, AMemberThatStaysSilentIsGivenUpWithinSeconds) {
   start_ring({kA, kB, kC});
   net.stall(kB);

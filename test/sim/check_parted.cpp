@@ -7,21 +7,21 @@
 namespace supervisorring::sim {
 namespace {
 
-// The names of BEAM members sort first, so the first voter breaks a tie.
-bool may_run(const std::vector<std::string>& side, const NodeSet& voters) {
+bool may_run(const std::vector<std::string>& side, const Voters& voters) {
   const auto votes = std::ranges::count_if(
-      side, [&](const std::string& name) { return voters.contains(atom(name)); });
-  if (2 * votes != std::ssize(voters)) return 2 * votes > std::ssize(voters);
-  return std::ranges::count(side, voters.begin()->atom_name()) > 0;
+      side, [&](const std::string& name) { return voters.current.contains(atom(name)); });
+  if (2 * votes != std::ssize(voters.current)) return 2 * votes > std::ssize(voters.current);
+  const Term& tie = voters.tie_breaker.is_nil() ? *voters.current.begin() : voters.tie_breaker;
+  return std::ranges::count(side, tie.atom_name()) > 0;
 }
 
 }  // namespace
 
 std::optional<std::string> check_parted(const SimCluster& cluster,
                                         const std::vector<std::string> (&sides)[2],
-                                        const NodeSet& voters) {
+                                        const Voters& voters) {
   for (const int side : {0, 1}) {
-    const bool runs = voters.empty() || may_run(sides[side], voters);
+    const bool runs = !voters.exist() || may_run(sides[side], voters);
     for (const std::string& id : cluster.ids()) {
       std::size_t copies = 0;
       std::string where;

@@ -18,6 +18,6 @@ inline constexpr Duration kPartedBound = std::chrono::seconds(20);
 // `sides`: all members, each on one of the two. `voters`: none under keep_all. Sends no message.
 std::optional<std::string> check_parted(const SimCluster& cluster,
                                         const std::vector<std::string> (&sides)[2],
-                                        const NodeSet& voters);
+                                        const Voters& voters);
 
 }  // namespace supervisorring::sim

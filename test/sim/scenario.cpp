@@ -183,11 +183,11 @@ void Scenario::split_once() {
     for (auto& side : sides) side.clear();
     for (const std::string& name : names_) sides[random_.below(2)].push_back(name);
   }
-  NodeSet voters;
+  Voters voters;
   if (options_.quorum) {
     await("voters", [this] { return find_wrong_voters(); });
     if (result_.failure) return;
-    voters = read_nodes(statuses().at(names_.front()).at("voters"));
+    voters = latest_voters();
   }
   const bool silent = random_.percent(50);
   std::string text =

@@ -64,6 +64,14 @@ Term servers_of(const SupervisionState& state, const SupervisorState& sup, Insta
   return Term::map(std::move(figures));
 }
 
+// Like `voters`, it describes the old set during a change.
+Term tie_breaker_of(const Voters& voters) {
+  const NodeSet& set = voters.changing() ? voters.previous : voters.current;
+  const Term& named = voters.changing() ? voters.previous_tie_breaker : voters.tie_breaker;
+  if (set.empty()) return atom("none");
+  return named.is_nil() ? *set.begin() : named;
+}
+
 Term status_of(const SupervisionState& state, const SupervisorState& sup, Instant now) {
   const auto count = [](std::size_t n) { return Term::unsigned_integer(n); };
   const PlacementReport::Status moves =
@@ -221,6 +229,7 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
        {atom("view"), to_term(state.views.view() ? state.views.view()->number : ViewNumber::none)},
        {atom("voters"), to_term(state.views.voters().changing() ? state.views.voters().previous
                                                                 : state.views.voters().current)},
+       {atom("tie_breaker"), tie_breaker_of(state.views.voters())},
        {atom("cluster"), binary(cluster_text(state.views.claim().cluster))},
        {atom("awaits_vote"), Term::boolean(state.views.awaits_vote())},
        {atom("displaced"), Term::boolean(state.merge.states().has_displaced())},

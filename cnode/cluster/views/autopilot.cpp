@@ -20,7 +20,7 @@ void swap_names(Voters& voters, const Term& one, const Term& other) {
     if (set.empty()) return;
     tie_breaker = swapped(tie_breaker.is_nil() ? *set.begin() : tie_breaker);
     for (const Term& name : std::exchange(set, {})) set.insert(swapped(name));
-    if (set.size() % 2 == 1 || tie_breaker == *set.begin()) tie_breaker = Term();
+    if (tie_breaker == *set.begin()) tie_breaker = Term();
   };
   swap_in(voters.current, voters.tie_breaker);
   swap_in(voters.previous, voters.previous_tie_breaker);
@@ -93,10 +93,20 @@ bool can_write(const NodeSet& voters, const Intentions& now) {
   return 2 * std::ranges::count_if(voters, writes) > std::ssize(voters);
 }
 
-// An absent voter may be a C node.
-Term wanted_tie_breaker(const NodeSet& voters, const Intentions& now, const Staying& staying) {
-  if (std::ranges::includes(now.beams, voters, precedes)) return {};
-  return tie_breaker_among(voters, staying.beams.empty() ? now.beams : staying.beams);
+// The tie-break stays where it is, so that a visitor cannot take the quorum with it. It moves only
+// to a BEAM that stays, from a voter that may be a C node. An odd set remembers whose it would be.
+Term wanted_tie_breaker(const Voters& before, const NodeSet& next, const Intentions& now,
+                        const Staying& staying) {
+  const NodeSet& preferred = staying.beams.empty() ? now.beams : staying.beams;
+  const bool has_only_beams = std::ranges::includes(now.beams, next, precedes);
+  const Term& holder = before.tie_breaker.is_nil() ? *before.current.begin() : before.tie_breaker;
+
+  const auto rank = [&](const Term& node) {
+    return std::tuple(has_only_beams || preferred.contains(node), node == holder,
+                      before.current.contains(node));
+  };
+  const auto best = std::ranges::max_element(next, {}, rank);
+  return best == next.begin() ? Term() : *best;
 }
 
 }  // namespace
@@ -166,7 +176,7 @@ std::optional<Voters> next_change(const Voters& voters, const Intentions& now,
     Voters joint = voters;
     joint.previous = std::exchange(joint.current, std::move(next));
     joint.previous_tie_breaker =
-        std::exchange(joint.tie_breaker, wanted_tie_breaker(joint.current, now, staying));
+        std::exchange(joint.tie_breaker, wanted_tie_breaker(voters, joint.current, now, staying));
     return joint.has_quorum(now.members) ? std::optional(joint) : std::nullopt;
   };
   for (const Term& node : wanted_changes(voters, staying, next_to_go(voters, now, removed))) {
@@ -175,7 +185,9 @@ std::optional<Voters> next_change(const Voters& voters, const Intentions& now,
     if (next.contains(node) && now.failing.contains(node) && !can_write(next, now)) continue;
     if (auto joint = change_to(std::move(next))) return joint;
   }
-  if (voters.tie_breaker == wanted_tie_breaker(voters.current, now, staying)) return std::nullopt;
+  if (voters.current.size() % 2 == 1 ||
+      voters.tie_breaker == wanted_tie_breaker(voters, voters.current, now, staying))
+    return std::nullopt;
   return change_to(voters.current);
 }
 

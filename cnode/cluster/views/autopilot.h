@@ -3,6 +3,7 @@
 // Invariants:
 //   - A rename changes no quorum: the same replicas form one before and after it.
 //   - A replica has at most one vote, however many members bring a copy of it.
+//   - A new voter gets the tie-break only if it is the only BEAM member that stays.
 //   - Only an operator takes the voters below Voters::least().
 //   - A member whose disk fails gets no vote if a majority would then depend on such disks.
 //   - A C node gets a vote only while the BEAM members that stay remain a quorum without all C

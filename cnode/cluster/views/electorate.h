@@ -18,9 +18,6 @@ namespace supervisorring {
 // Returns how many C nodes should vote beside that many BEAM members, or SIZE_MAX if all should.
 std::size_t votes_of_c_nodes(std::size_t beams, std::size_t cluster_size);
 
-// Returns the value of Voters::tie_breaker that gives a tie to the first voter in `preferred`.
-Term tie_breaker_among(const NodeSet& voters, const NodeSet& preferred);
-
 // What the members have announced about themselves. It outlasts their connections.
 class Electorate {
  public:
@@ -44,8 +41,9 @@ class Electorate {
   bool is(const Term& node, Kind) const;
   // Returns the BEAM members among `nodes`, or none if one of `nodes` runs an earlier release.
   NodeSet beams_among(const NodeSet& nodes) const;
-  // Returns the voters of a ring that stores none. All who know `nodes` get the same result.
-  Voters voters_among(const NodeSet& nodes) const;
+  // Returns the voters of a ring that stores none. A tie goes to the one that has been in the views
+  // for longest. All who know `nodes` and `last` get the same result.
+  Voters voters_among(const NodeSet& nodes, const View* last = nullptr) const;
 
  private:
   std::map<Term, Member, Precedes> members_;

@@ -440,7 +440,7 @@ NodeSet ViewDriver::present() const {
 }
 
 Voters ViewDriver::voters_beside_database() const {
-  return electorate_.electorate().voters_among(departures_.electorate());
+  return electorate_.electorate().voters_among(departures_.electorate(), view());
 }
 
 // A database fences by itself. So there a side only has to give way to a larger one.
@@ -454,7 +454,7 @@ Majority ViewDriver::majority() const {
   const Electorate& electorate = electorate_.electorate();
   const Voters recent = voters_beside_database();
   if (recent.has_quorum(up) && 2 * up.size() > recent.least()) return Majority::present;
-  const Voters all = electorate.voters_among({ring_.nodes().begin(), ring_.nodes().end()});
+  const Voters all = electorate.voters_among({ring_.nodes().begin(), ring_.nodes().end()}, view());
   return all.has_quorum(up) ? Majority::present : Majority::absent;
 }
 

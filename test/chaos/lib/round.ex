@@ -4,11 +4,11 @@ defmodule Chaos.Round do
   ring settles again. This module derives what the events permit and demand, from the schedule
   alone, so that the product's own verdicts excuse nothing.
 
-  The events are in effect from `injected` to `healing`. `members` and `holders` describe the ring
-  before the round. `hold` is a number of milliseconds, or `:progress` to wait until every
-  permitted side acknowledges, or `:watch` for the demands of a scenario. `store` and `sync` are the
-  members' settings. `returns` orders the restarts, and has the longest gap after each.
-  In an upgrade, the `outdated` members still run the earlier release after the round.
+  The events are in effect from `injected` to `healing`. `members`, `holders` and `tie_breaker`
+  describe the ring before the round. `hold` is a number of milliseconds, or `:progress` to wait
+  until every permitted side acknowledges, or `:watch` for the demands of a scenario. `store` and
+  `sync` are the members' settings. `returns` orders the restarts, and has the longest gap after
+  each. In an upgrade, the `outdated` members still run the earlier release after the round.
   """
   alias Chaos.{Child, Member, Voters}
 
@@ -44,6 +44,7 @@ defmodule Chaos.Round do
     events: [],
     hold: :progress,
     holders: %{},
+    tie_breaker: :first,
     crashed: [],
     returns: [],
     outdated: []
@@ -162,8 +163,9 @@ defmodule Chaos.Round do
   def replicas_lost?(%{policy: :quorum} = round, _member) do
     killed = targets(round, [:kill, :kill_port])
 
-    Voters.quorum?(killed, {round.members, Enum.min(round.members)}) and
-      Enum.any?(Voters.settled(round.members), &Voters.quorum?(killed, &1))
+    Enum.any?(Voters.settled(round.members, round.tie_breaker), fn {_set, tie} = voters ->
+      Voters.quorum?(killed, {round.members, tie}) and Voters.quorum?(killed, voters)
+    end)
   end
 
   def replicas_lost?(round, member) do
@@ -227,7 +229,7 @@ defmodule Chaos.Round do
   # The checker asks for each operation, so the result is cached.
   defp voter_sets(round) do
     going = targets(round, [:stop, :upgrade, :kill, :pause])
-    arguments = [round.members, targets(round, [:join]), going]
+    arguments = [round.members, targets(round, [:join]), going, round.tie_breaker]
 
     with nil <- Process.get({Voters, arguments}) do
       tap(apply(Voters, :during, arguments), &Process.put({Voters, arguments}, &1))

@@ -10,18 +10,25 @@ defmodule Chaos.Voters do
   @typedoc "The voters, and the one that breaks a tie."
   @type t :: {[atom()], atom()}
 
+  @typedoc "The member that has the tie-break, or `:any` BEAM, or the `:first` of them."
+  @type tie :: atom()
+
   @doc "Returns the voters of a settled ring."
-  @spec settled([atom()]) :: [t()]
-  def settled(members) do
+  @spec settled([atom()], tie()) :: [t()]
+  def settled(members, tie \\ :first) do
     {beams, c_nodes} = Enum.split_with(members, &Member.beam?/1)
     votes = votes_of_c_nodes(members)
-    for some <- subsets(c_nodes), length(some) == votes, do: with_tie(beams ++ some, members)
+
+    for some <- subsets(c_nodes),
+        length(some) == votes,
+        voters <- with_ties(beams ++ some, members, tie),
+        do: voters
   end
 
   @doc "Returns the voters at any time while members join and go, in any order."
-  @spec during([atom()], [atom()], [atom()]) :: [t()]
-  def during(members, joining, going) do
-    follow(settled(members), members, joining, going)
+  @spec during([atom()], [atom()], [atom()], tie()) :: [t()]
+  def during(members, joining, going, tie \\ :first) do
+    follow(settled(members, tie), members, joining, going, tie)
   end
 
   @spec quorum?([atom()], t()) :: boolean()
@@ -38,17 +45,17 @@ defmodule Chaos.Voters do
       else: Enum.filter(members, &Member.beam?/1)
   end
 
-  defp follow(known, staying, joining, going) do
-    known = closure(known, staying)
-    joins = Enum.flat_map(joining, &follow(known, [&1 | staying], joining -- [&1], going))
-    goes = Enum.flat_map(going, &follow(known, staying -- [&1], joining, going -- [&1]))
+  defp follow(known, staying, joining, going, tie) do
+    known = closure(known, staying, tie)
+    joins = Enum.flat_map(joining, &follow(known, [&1 | staying], joining -- [&1], going, tie))
+    goes = Enum.flat_map(going, &follow(known, staying -- [&1], joining, going -- [&1], tie))
     Enum.uniq(known ++ joins ++ goes)
   end
 
-  defp closure(known, staying) do
-    next = for {voters, _} <- known, set <- steps(voters, staying), do: with_tie(set, staying)
-    all = Enum.uniq(known ++ next)
-    if all == known, do: known, else: closure(all, staying)
+  defp closure(known, staying, tie) do
+    sets = for {voters, _} <- known, set <- steps(voters, staying), uniq: true, do: set
+    all = Enum.uniq(known ++ Enum.flat_map(sets, &with_ties(&1, staying, tie)))
+    if all == known, do: known, else: closure(all, staying, tie)
   end
 
   defp steps(voters, staying) do
@@ -74,9 +81,19 @@ defmodule Chaos.Voters do
     end
   end
 
-  defp with_tie(voters, staying) do
+  defp with_ties(voters, staying, tie) do
     voters = Enum.sort(voters)
-    {voters, Enum.find(voters, hd(voters), &(Member.beam?(&1) and &1 in staying))}
+    beams = Enum.filter(voters, &(Member.beam?(&1) and &1 in staying))
+
+    holders =
+      cond do
+        tie == :first -> [List.first(beams, hd(voters))]
+        tie in beams -> [tie]
+        beams == [] -> voters
+        true -> Enum.filter(voters, &Member.beam?/1)
+      end
+
+    for holder <- holders, do: {voters, holder}
   end
 
   defp subsets(members),

@@ -60,6 +60,11 @@ defmodule Chaos.ScheduleTest do
     assert Enum.filter(round.members, &Round.minority?(round, &1)) == [:b, :y]
   end
 
+  test "a member that has the tie-break keeps it against a first name" do
+    round = %{Fixture.round(:quorum, [cut: [:a, :x]], [:a, :b, :x, :y]) | tie_breaker: :b}
+    assert Enum.filter(round.members, &Round.minority?(round, &1)) == [:a, :x]
+  end
+
   test "a concurrent join leaves open which half has the quorum" do
     round = Fixture.round(:quorum, [join: [:c], cut: [:a, :x]], [:a, :b, :x, :y])
     refute Enum.any?(round.members, &Round.minority?(round, &1))

@@ -82,7 +82,7 @@ defmodule Chaos.Driver do
   defp play(plan, round) do
     # A message may still wait for its next attempt after the last round.
     if round.hold == :watch, do: Pulses.expect_beats(plan.members, 30_000)
-    round = mark(round, :began)
+    round = mark(%{round | tie_breaker: tie_breaker(round.members)}, :began)
     round = round.events |> Enum.reduce(round, &Event.inject(plan, &2, &1)) |> mark(:injected)
     hold(plan, round)
     round = mark(round, :healing)
@@ -95,6 +95,18 @@ defmodule Chaos.Driver do
     Await.replies(hd(members), plan.children, :read)
     holders
   end
+
+  # It depends on the order in which the members have come. A ring with PostgreSQL names none, and
+  # neither does a member of the last release.
+  defp tie_breaker(members) do
+    case members |> Enum.map(&Cluster.status/1) |> Enum.map(&tie_breaker_in/1) |> Enum.uniq() do
+      [node] when node != :none -> Member.of(node)
+      _unknown -> :any
+    end
+  end
+
+  defp tie_breaker_in(%{tie_breaker: node}), do: node
+  defp tie_breaker_in(_status), do: :none
 
   defp mark(round, phase) do
     round = Map.replace!(round, phase, Journal.now())

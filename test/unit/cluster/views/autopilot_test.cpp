@@ -125,6 +125,15 @@ TEST_F(Autopilot, ARenameDoesNotMoveTheTieBreak) {
   expect_active("cz");
 }
 
+TEST_F(Autopilot, ANewVoterDoesNotGetTheTieBreak) {
+  found("bcd");
+  add("a");
+  form("abcd");
+  ASSERT_EQ(core('b').voters().current.size(), 4u);
+  form("bc");
+  expect_active("bc");
+}
+
 TEST_F(Autopilot, TwoCopiesOfADirectoryAreOneVote) {
   found("abc");
   rename('a', 'x');

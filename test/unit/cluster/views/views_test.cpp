@@ -180,20 +180,23 @@ TEST_F(AgreedViews, VotersChangeOneAtATimeThroughAViewWithBothSets) {
 
 TEST_F(AgreedViews, AChangeOfTheVotersDoesNotEndBeforeItsQuorumHasCaughtUp) {
   found("b");
-  ring = "ab";
-  boot('a');
-  at('a').catches_up = false;
-  form("ab");
+  ring = "abc";
+  for (const char name : {'a', 'c'}) {
+    boot(name);
+    at(name).catches_up = false;
+  }
+  form("abc");
   for (int i = 0; i < 3; ++i) {
     core('b').renew();
     perform('b');
     settle();
   }
-  EXPECT_EQ(letters_of(core('b').voters().previous), "b");
+  // With the tie-break, b is a quorum of two voters by itself, but not of three.
+  EXPECT_EQ(letters_of(core('b').voters().previous), "ab");
   at('a').catches_up = true;
   settle();
   EXPECT_FALSE(core('b').voters().changing());
-  EXPECT_EQ(voters_at('b'), "ab");
+  EXPECT_EQ(voters_at('b'), "abc");
 }
 
 TEST_F(AgreedViews, AMemberThatRetiresIsNoVoterAnyMoreAndTheLastOneStays) {

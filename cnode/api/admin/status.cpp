@@ -218,6 +218,8 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
                                                             : atom("none")},
                    {atom("note"), Term::binary(state.draining.note())}})},
        {atom("partitions"), atom(name_of(state.settings.partitions))},
+       {atom("partitions_setting"),
+        atom(name_of(state.settings.partitions_setting.value_or(state.settings.partitions)))},
        {atom("minority"), Term::boolean(state.ring.minority())},
        {atom("broken_links"), binary(state.links.note())},
        {atom("cut_off"), Term::list(state.ring.hidden())},

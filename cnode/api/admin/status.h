@@ -27,6 +27,7 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 //                       failing_work, near_limits,  see placement/stats
 //                       failures => [map()]}],    see supervision/processes/failing_children.h
 //     unavailable => binary(),     why no call is served, see placement/watches/availability.h
+//     partitions, partitions_setting,  the policy under which it runs, and to which it is set
 //     voters => [Node], tie_breaker => Node | none,
 //     awaits_vote => boolean(),    see placement/membership/view_driver.h
 //     cluster => binary(), displaced => boolean(),  see storage/checkpoints/foreign_states.h

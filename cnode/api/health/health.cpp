@@ -241,6 +241,11 @@ void HealthAssessment::check_members() {
   for (const std::string& member : status_["other_format"].texts())
     degraded("mixed", "Members disagree on where children belong",
              member + " places children as another OTP does, so they run twice or nowhere");
+  if (const std::string setting = status_["partitions_setting"].text();
+      !setting.empty() && setting != status_["partitions"].text())
+    degraded("other_policy", node_ + " does not run under its partition policy",
+             "it is set to " + setting + ", and runs under " + status_["partitions"].text() +
+                 " like its ring; give all members the same setting");
   if (const auto others = status_["other_cluster"].texts(); !others.empty())
     degraded(
         "other_cluster", "Nodes of another cluster are connected",

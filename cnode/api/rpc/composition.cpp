@@ -36,6 +36,15 @@ MembershipConfig with_first_majority(MembershipConfig ring) {
   return ring;
 }
 
+// Without a setting, a member starts as it ended. So it does not serve alone after a restart.
+CompositionConfig with_first_policy(CompositionConfig config) {
+  const auto& views = config.views;
+  if (config.learns_policy && config.ring.ring_file && views &&
+      (views->voters.exist() || views->origin == Origin::learner))
+    config.ring.partitions = PartitionPolicy::quorum;
+  return config;
+}
+
 }  // namespace
 
 struct Composition::Impl {
@@ -78,7 +87,7 @@ struct Composition::Impl {
 Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRuntime& runtime,
                         CompositionConfig given)
     : node(the_node),
-      config(std::move(given)),
+      config(with_first_policy(std::move(given))),
       view(config.ring.self, config.rings),
       supervision(node, view, registry, runtime, top(), config.database),
       nano_ring(with_first_majority(config.ring), view, hooks()),
@@ -91,6 +100,10 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
   supervision.state()->leave.timeout = detail::saturated(config.options.leave_timeout);
   supervision.state()->weights.set_own(config.options.weight);
   supervision.state()->settings.partitions = config.ring.partitions;
+  supervision.state()->settings.partitions_setting =
+      config.learns_policy ? std::nullopt : std::optional(config.ring.partitions);
+  if (config.ring.ring_file && config.ring.ring_file->nodes.members().size() == 1)
+    supervision.state()->policy.note_lone_past();
   supervision.state()->connected.set_mode(config.join_mode);
   supervision.state()->settings.nano_ring = &nano_ring;
   ViewRecord views = config.views.value_or(ViewRecord{});
@@ -126,17 +139,20 @@ void Composition::Impl::start_maps() {
                                            config.ring.seed + 1);
   if (!list) node.log(LogLevel::error, "the list of children on disk is not used: " + list.error());
   const std::size_t least_disks = config.options.list_sync ? config.options.list_copies : 1;
-  all.stores.records.start(
-      {config.states_disk, config.states_sync ? least_disks : 0, config.store_limits},
-      config.ring.seed + 2);
+  all.stores.records.start({config.states_disk, config.states_sync ? least_disks : 0,
+                            config.store_limits, config.syncs_under_quorum ? least_disks : 0},
+                           config.ring.seed + 2);
 }
 
 void Composition::Impl::watch_disk() {
   SupervisionState& all = *supervision.state();
-  const DiskWatch::Options options{config.is_behind, config.states_sync, config.options.list_sync};
+  const DiskWatch::Options options{
+      config.is_behind, config.states_sync || config.syncs_under_quorum, config.options.list_sync};
   all.topics.push_back(&disk.emplace(config.ring.self, all.views, all.stores, options));
-  if (!all.settings.uses_voters()) return;
-  all.stores.records.note_set_aside(file_set_aside());
+  if (all.settings.has_database) return;
+  // A member with voters may learn that its ring still runs under `quorum`.
+  if (all.settings.uses_voters() || all.views.voters().exist())
+    all.stores.records.note_set_aside(file_set_aside());
   all.topics.push_back(&witness.emplace(all.views, all.stores, config.views.value_or(ViewRecord{}),
                                         std::move(config.marks)));
 }

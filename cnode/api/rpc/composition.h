@@ -33,6 +33,7 @@ namespace supervisorring {
 struct CompositionConfig {
   CNodeOptions options;
   MembershipConfig ring;
+  bool learns_policy = false;  // The member has no setting, whatever `ring.partitions` says.
   JoinMode join_mode = JoinMode::listed;
   std::vector<std::function<void(const RingChange&)>> on_ring_change;
   std::function<void()> on_removed;  // empty: leaves, forgets and ends
@@ -48,8 +49,9 @@ struct CompositionConfig {
   ReplicatedLists::Disk* children_disk = nullptr;
   store::Disk* states_disk = nullptr;  // the same for the checkpoints
   store::Limits store_limits;
-  bool states_sync = false;  // checkpoints are acknowledged from the disks
-  DatabaseOptions database;  // it takes the place of both maps
+  bool states_sync = false;         // checkpoints are acknowledged from the disks
+  bool syncs_under_quorum = false;  // They also are if the member learns that policy.
+  DatabaseOptions database;         // it takes the place of both maps
   StoreRecord store_record;
   // What the file `views` holds.
   std::optional<ViewRecord> views;

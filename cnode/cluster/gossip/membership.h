@@ -77,6 +77,9 @@ class Membership {
   void majority_is(Majority majority) {
     if (me_.phase != Phase::gone) records_.majority_is(majority);
   }
+  void partitions_are(PartitionPolicy policy) {
+    if (me_.phase != Phase::gone) records_.partitions_are(policy);
+  }
   void exclude(Exclusion exclusion) {
     if (me_.phase != Phase::gone) records_.exclude(std::move(exclusion));
   }

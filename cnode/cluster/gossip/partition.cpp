@@ -4,6 +4,12 @@
 
 namespace supervisorring {
 
+std::optional<PartitionPolicy> read_policy(const Term& term) {
+  for (const auto policy : {PartitionPolicy::keep_all, PartitionPolicy::quorum})
+    if (term.is_atom(name_of(policy))) return policy;
+  return std::nullopt;
+}
+
 bool in_minority(const std::vector<Term>& nodes, const std::vector<Term>& up) {
   const auto is_up = [&](const Term& node) {
     return std::binary_search(up.begin(), up.end(), node, precedes);

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -37,6 +38,9 @@ struct Exclusion {
 inline std::string_view name_of(PartitionPolicy policy) {
   return policy == PartitionPolicy::quorum ? "quorum" : "keep_all";
 }
+
+// Returns nullopt for any term but the atoms of name_of().
+std::optional<PartitionPolicy> read_policy(const Term&);
 
 // Whether the side that counts `up` is a minority of `nodes`. Both are in ascending order.
 bool in_minority(const std::vector<Term>& nodes, const std::vector<Term>& up);

@@ -100,6 +100,11 @@ void RingRecords::persist_format() {
   format_in_file_ = format;
 }
 
+void RingRecords::partitions_are(PartitionPolicy policy) {
+  partitions_ = policy;
+  publish();
+}
+
 void RingRecords::exclude(Exclusion exclusion) {
   me_.exclusion = std::move(exclusion);
   shown_.reset();

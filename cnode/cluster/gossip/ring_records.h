@@ -25,6 +25,7 @@ class RingRecords {
   void format_changed();
   void persist_format();
   void majority_is(Majority majority) { majority_ = majority, publish(); }
+  void partitions_are(PartitionPolicy);
   void exclude(Exclusion);
   // --partitions quorum: nothing may run here.
   bool is_minority() const { return minority_; }
@@ -44,7 +45,7 @@ class RingRecords {
 
   MemberState& me_;
   const HashAgreement& hashing_;
-  const PartitionPolicy partitions_;
+  PartitionPolicy partitions_;
   Majority majority_;
 
   RingSets::Versions recorded_;

@@ -247,6 +247,10 @@ void NanoRing::majority_is(ProcessContext& from, Majority majority) {
   input(from, [majority](Membership& core, Time) { core.majority_is(majority); });
 }
 
+void NanoRing::partitions_are(ProcessContext& from, PartitionPolicy policy) {
+  input(from, [policy](Membership& core, Time) { core.partitions_are(policy); });
+}
+
 void NanoRing::exclude(ProcessContext& from, const Exclusion& exclusion) {
   input(from, [exclusion](Membership& core, Time) { core.exclude(exclusion); });
 }

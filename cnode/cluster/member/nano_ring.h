@@ -69,6 +69,7 @@ class NanoRing : public PeerTopic {
   // These are inputs of Membership.
   void forget_departed(ProcessContext&, std::vector<Term> names);
   void majority_is(ProcessContext&, Majority);
+  void partitions_are(ProcessContext&, PartitionPolicy);
   void exclude(ProcessContext&, const Exclusion&);
   void ask_guard(ProcessContext&);
   void found(ProcessContext&);

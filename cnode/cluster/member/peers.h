@@ -3,6 +3,7 @@
 
 #include <optional>
 #include <unordered_set>
+#include "cluster/gossip/partition.h"
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/peer_kind.h"
 #include "cluster/member/peer_messages.h"
@@ -26,7 +27,14 @@ struct PeerInfo {
   // It runs a release before 0.7, and shares only the gossip with this member.
   bool is_outdated = false;
   bool is_heard = false;  // A message has come since LinkWatch last looked.
+  // It runs release 0.7. So it keeps its own policy, and knows no histories or fallbacks.
+  bool is_last_release = false;
+  std::optional<PartitionPolicy> partitions_setting = {};
 
+  // REQUIRES: `hello` is set.
+  PartitionPolicy policy() const {
+    return read_policy(hello->partitions).value_or(PartitionPolicy::keep_all);
+  }
   bool is_beam() const { return hello && hello->kind.is_atom("beam"); }
   // REQUIRES: `hello` or `legacy` is set.
   PeerKind kind_for(const Term& supervisor) const {

@@ -1,7 +1,8 @@
-// MemberSettings: what a member is given before its node starts. Nothing changes it afterwards.
+// MemberSettings: what a member is given before its node starts. Only `partitions` changes later.
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include "cluster/gossip/partition.h"
 #include "cluster/member/defaults.h"
 #include "cluster/member/host.h"
@@ -16,7 +17,9 @@ struct MemberSettings {
   CNodeOptions options;  // as the user has given them
   bool has_database = false;
   std::size_t max_paused = handoff::kMaxPaused;  // of one supervisor
+  // The member runs under this policy, which is the ring's (cluster/views/policy_choice.h).
   PartitionPolicy partitions = PartitionPolicy::keep_all;
+  std::optional<PartitionPolicy> partitions_setting = PartitionPolicy::keep_all;
   Host* host = &c_node_host();    // not owned
   NanoRing* nano_ring = nullptr;  // not owned. Null: the node has no ring of its own
 

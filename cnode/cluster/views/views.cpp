@@ -37,17 +37,13 @@ Views::Views(Term self, bool quorum, views::Birth birth, ViewRecord record,
       birth_(birth),
       record_(std::move(record)),
       quorum_(quorum),
+      has_obsolete_voters_(!quorum && record_.voters.exist()),
       view_(std::move(last)),
       promised_(std::max(record_.reserved, view_ ? view_->number : ViewNumber::none)),
       highest_(promised_) {
   if (view_ && !view_->find(self_)) view_.reset();
   if (record_.replica == ReplicaId::none) record_.replica = birth_.replica;
   stored_ = record_;
-  if (!quorum_ && voters().exist()) {
-    effects_.emplace_back(views::Warn{
-        "this member ran under quorum before: its voters and their guarantees are dropped"});
-    dissolve_voters();
-  }
 }
 
 // ---- inputs ----------------------------------------------------------------------------------
@@ -60,6 +56,7 @@ void Views::observe(views::Surroundings around) {
   // A refused view may succeed with other members, so the back-off starts over.
   if (around.up != around_.up || around.nodes != around_.nodes) refusals_ = 0;
   around_ = std::move(around);
+  if (around_.takes_part && std::exchange(has_obsolete_voters_, false)) give_up_quorum();
   // Such members start children without asking, so no view can vouch for a holder.
   if (around_.older_members) {
     phase_ = Phase::none;
@@ -592,6 +589,30 @@ void Views::meet(const ClusterClaim& other) {
   if (!is_new && !learns_now) return;
   record_.cluster = other.cluster;
   if (learns_now) record_.origin = Origin::learner;
+  persist();
+}
+
+void Views::set_quorum(bool quorum) {
+  has_obsolete_voters_ = false;
+  if (std::exchange(quorum_, quorum) == quorum) return;
+  if (!quorum_) give_up_quorum();
+  outdate();
+  asked_ = Term();
+  refusal_.clear();
+}
+
+void Views::give_up_quorum() {
+  if (!voters().exist()) return;
+  effects_.emplace_back(views::Warn{
+      "this member ran under quorum before: its voters and their guarantees are dropped"});
+  dissolve_voters();
+}
+
+void Views::count_as_cluster(std::int64_t ring) {
+  if (record_.cluster != ClusterId::none || voters().exist()) return;
+  record_.installed = view_ ? view_->number : record_.reserved;
+  record_.voters = {ring, record_.installed, {self_}};
+  record_.cluster = cluster_of_ring(ring);
   persist();
 }
 

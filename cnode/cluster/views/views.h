@@ -148,6 +148,11 @@ class Views {
   void bootstrap();
   // A member of the ring says this. Without a cluster of its own, this member joins that one.
   void meet(const ClusterClaim&);
+  // The ring's policy has changed, or this member has learnt it.
+  void set_quorum(bool quorum);
+  // This member has states from a time alone. It becomes the only voter of a ring with that id,
+  // unless it belongs to a cluster.
+  void count_as_cluster(std::int64_t ring);
   // Gives up the view and the voters.
   void become_learner_of(ClusterId);
   // This member has left, and takes part in no more views.
@@ -230,6 +235,7 @@ class Views {
   void refused(std::string why);
   void leave_voters();
   void dissolve_voters();
+  void give_up_quorum();
   void record_view();
   Founding founding() const;
   void update_candidates();
@@ -248,7 +254,9 @@ class Views {
   ViewRecord record_, stored_;
   views::Surroundings around_;
   ViewCandidates candidates_{self_};
-  const bool quorum_;
+  bool quorum_;
+  // It has started under `keep_all` with voters, and drops them unless it learns otherwise in time.
+  bool has_obsolete_voters_;
 
   Phase phase_ = Phase::none;
   std::optional<View> view_;

@@ -40,8 +40,8 @@ struct CNodeOptions {
   // How long a silent member of the ring file is waited for
   std::chrono::milliseconds join_timeout{5000};
   // What a partition does. keep-all: every side runs everything; quorum: a side without a
-  // quorum of the voters runs nothing
-  std::string partitions = "keep-all";
+  // quorum of the voters runs nothing. Empty: as the ring has it, and keep-all in a new ring
+  std::string partitions = {};
   // A node from which nothing comes for so long is given up; the same on every node (net_ticktime)
   std::chrono::seconds tick_time{60};
   // For a worker's save_state(); one that takes longer stays, and is tried again later

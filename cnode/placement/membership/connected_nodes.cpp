@@ -45,15 +45,15 @@ Result<bool> ConnectedNodes::on_hello(ProcessContext& context, const Term& node,
   if (!peer || !peer->hello || std::ranges::binary_search(ring_.nodes(), node, precedes))
     return true;
   const PeerHello& hello = *peer->hello;
-  const bool agrees = hello.otp == otp_of_hash_format(ring_.format()) &&
-                      hello.partitions == atom(name_of(settings_.partitions));
+  const bool has_same_policy = peer->policy() == settings_.partitions ||
+                               peer->partitions_setting == settings_.partitions_setting ||
+                               !peer->partitions_setting;
+  const bool agrees = hello.otp == otp_of_hash_format(ring_.format()) && has_same_policy;
   Stranger& stranger = strangers_.try_emplace(node, Stranger{context.time().now}).first->second;
   stranger.may_be_joined =
       agrees && hello.kind.is_atom("beam") && entries.find("hidden") == nullptr;
   // A C node learns the placement format only when it joins.
-  stranger.may_found =
-      stranger.may_be_joined ||
-      (!hello.kind.is_atom("beam") && hello.partitions == atom(name_of(settings_.partitions)));
+  stranger.may_found = stranger.may_be_joined || (!hello.kind.is_atom("beam") && has_same_policy);
   propose_targets(context);
   return true;
 }

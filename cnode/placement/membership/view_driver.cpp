@@ -222,8 +222,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   around.retires = leaves_for_good();
   around.highest_epoch = stores_->highest_epoch();
   around.cluster_size = settings_.cluster_size();
-  around.new_ring =
-      new_ring_at(context.time().wall, static_cast<std::uint64_t>(incarnation_.to_int64()));
+  around.new_ring = new_ring(context);
   around.removed = removed_members();
   around.disks = disks_;
   around.stops = ring.leaving();
@@ -544,6 +543,34 @@ void ViewDriver::bootstrap(ProcessContext& context) {
     core_->bootstrap();
     perform(own);
   });
+}
+
+// ---- the policy ------------------------------------------------------------------------------
+
+// The members of a view change their policy one after the other. A member of release 0.7 would not
+// know that it is kept apart, and the others would wait for it.
+bool ViewDriver::has_other_policy(const Term& node) const {
+  const PeerInfo* const peer = peers_.find(node);
+  return peer != nullptr && peer->hello && peer->policy() != settings_.partitions &&
+         !peer->is_last_release && !settings_.has_database && !has_older_members() &&
+         (view() == nullptr || view()->find(node) == nullptr);
+}
+
+Kinship ViewDriver::kinship_of(const Term& node) const {
+  return has_other_policy(node) ? Kinship::foreign : claims_.kinship_of(node);
+}
+
+void ViewDriver::policy_changed(ProcessContext& context) {
+  electorate_.started(context);
+  core_->set_quorum(uses_voters());
+}
+
+void ViewDriver::count_as_cluster(ProcessContext& context) {
+  core_->count_as_cluster(new_ring(context));
+}
+
+std::int64_t ViewDriver::new_ring(const ProcessContext& context) const {
+  return new_ring_at(context.time().wall, static_cast<std::uint64_t>(incarnation_.to_int64()));
 }
 
 // ---- other clusters --------------------------------------------------------------------------

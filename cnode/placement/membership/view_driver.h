@@ -86,7 +86,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   Term incarnation_of(const Term& node) const;
   bool knows_views(const Term& node) const override { return incarnations_.contains(node); }
   // The member is up and stays out of the views: until it has fetched the replicated maps, or
-  // because it uses another store or belongs to another cluster.
+  // because it uses another store or policy, or belongs to another cluster.
   bool stays_out(const Term& node) const { return is_copying(node) || is_apart(node); }
 
   // This member lacks data that it needs before it may hold children.
@@ -110,7 +110,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
 
   // ---- other clusters (cluster_claims.h) ------------------------------------------------------
   ClusterClaim claim() const { return claims_.claim(); }
-  Kinship kinship_of(const Term& node) const override { return claims_.kinship_of(node); }
+  Kinship kinship_of(const Term& node) const override;
   const NodeSet& foreign() const { return claims_.foreign(); }
   std::optional<ClusterClaims::OtherCluster> older_cluster() const {
     return claims_.older_cluster();
@@ -119,6 +119,10 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   // These are for ClusterMerge.
   void set_yielding(ProcessContext&, bool yields);
   void become_learner_of(ProcessContext&, ClusterId);
+
+  // ---- the policy (policy_agreement.h). These have no effects before the next refresh(). -------
+  void policy_changed(ProcessContext&);
+  void count_as_cluster(ProcessContext&);
 
   // ---- from any process of the node ----------------------------------------------------------
   void renew(ProcessContext&) override;
@@ -167,8 +171,10 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   void forget_kept_view();
 
   bool is_apart(const Term& node) const {
-    return apart_.contains(node) || foreign().contains(node);
+    return apart_.contains(node) || foreign().contains(node) || has_other_policy(node);
   }
+  bool has_other_policy(const Term& node) const;
+  std::int64_t new_ring(const ProcessContext&) const;
   void announce_claim(ProcessContext&);
 
   Majority majority() const;

@@ -56,8 +56,8 @@ inline CLI::Option* add_leave_timeout(CLI::App& command, std::chrono::millisecon
 
 inline void add_partitions(CLI::App& command, CNodeOptions& options) {
   add_choice(command, "--partitions", options.partitions, {"keep-all", "quorum"},
-             "network partition policy, the same on all members: with keep-all (the default) "
-             "each side runs all children, and with quorum a minority stops");
+             "network partition policy: with keep-all each side runs all children, and with "
+             "quorum a minority stops (default: that of the ring, or keep-all)");
   add_number(command, "--cluster-size", options.cluster_size, 1, 4096,
              "under quorum, the least number of voters (default: as other members say, or 3)");
   add_choice(command, "--bootstrap", options.bootstrap, {"auto", "manual"},

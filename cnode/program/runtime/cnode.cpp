@@ -56,7 +56,8 @@ std::variant<Settings, StartFailure> check(const CNodeOptions& options, const Lo
   if (options.weight < 1 || options.weight > kMaxWeight)
     return usage("weight " + std::to_string(options.weight) + ": expected 1 to " +
                  std::to_string(kMaxWeight));
-  if (options.partitions != "keep-all" && options.partitions != "quorum")
+  if (!options.partitions.empty() && options.partitions != "keep-all" &&
+      options.partitions != "quorum")
     return usage("partitions " + options.partitions + ": expected keep-all or quorum");
   if (options.top_restarts >= 0 && options.top_period < std::chrono::seconds(1))
     return usage("top intensity: expected a period of at least 1 s");

@@ -79,6 +79,7 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
       detail::saturated(options.forget_names_after) < kForever)
     ring.forget_after = options.forget_names_after;
   if (options.partitions == "quorum") ring.partitions = PartitionPolicy::quorum;
+  composition.learns_policy = options.partitions.empty();
   composition.children = std::move(kept.children.rows);
   composition.children_disk = list_.get();
   composition.states_disk = states_.get();
@@ -98,8 +99,9 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.crashes = std::move(kept.crashes);
   composition.options = options;
   composition.options.list_sync = list_sync_;
+  composition.syncs_under_quorum = states_ != nullptr && !options.no_sync;
   composition.states_sync =
-      options.sync || (options.partitions == "quorum" && states_ != nullptr && !options.no_sync);
+      options.sync || (options.partitions == "quorum" && composition.syncs_under_quorum);
   if (is_postgres_url(options.store)) composition.database = connect_database(options, kept);
   node_ = std::make_unique<Node>(std::move(node), &pool_);
   composition_ = std::make_unique<Composition>(*node_, workers, runtime_, std::move(composition));

@@ -29,6 +29,7 @@ struct EmbeddedOptions {
   store::Disk* disk = nullptr;  // not owned. Null: the records are kept in memory
   std::size_t sync_disks = 0;   // with `sync`: a write waits for so many disks, or for a quorum
   store::Limits limits;
+  std::size_t quorum_disks = 0;  // the same, while the member runs under `quorum`
 };
 
 class ReplicaDriver final : public PeerTopic {

@@ -29,6 +29,7 @@ void tell_manager(ProcessContext& context, SupervisorState& sup, const Term& nod
 
 void PeerProcess::started(ProcessContext& context) {
   parts_.peer_box.open(context.self());
+  parts_.policy.started();
   parts_.resolver.started(context);
   parts_.draining.started(context);
   parts_.weights.started();
@@ -72,6 +73,7 @@ void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
   const bool is_news = !message.is_tagged("supervisorring_peer", 3) ||
                        message[2].is_tagged("hello", 3) || message[2].is_tagged("hello_back", 3) ||
                        message[2].is_tagged("leaving", 2) || message[2].is_tagged("runs", 5);
+  if (is_news && parts_.policy.refresh(context)) handle_announce(context);
   if (is_news) parts_.views.refresh(context);
   else parts_.views.check_replicas(context);
 }
@@ -387,6 +389,9 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
     peer.hello->members.clear();
     peer.hello->named.emplace();
   }
+  const Term* const setting = hello.entries.find("setting");
+  peer.is_last_release = setting == nullptr;
+  peer.partitions_setting = setting != nullptr ? read_policy(*setting) : peer.policy();
   const Term* const store = hello.entries.is_map() ? hello.entries.find("store") : nullptr;
   peer.store = store ? *store : Term();
   tell_gate(node);

@@ -22,6 +22,7 @@
 #include "otp/node/post_box.h"
 #include "otp/node/process.h"
 #include "placement/membership/connected_nodes.h"
+#include "placement/membership/policy_agreement.h"
 #include "placement/membership/view_driver.h"
 #include "placement/owners/draining.h"
 #include "placement/owners/owner_resolver.h"
@@ -49,6 +50,7 @@ class PeerProcess : public Process {
     Peers& peers;
     const Supervisors& supervisors;
     ViewDriver& views;
+    PolicyAgreement& policy;
     OwnerResolver& resolver;
     Draining& draining;
     Weights& weights;

@@ -20,6 +20,7 @@
 #include "placement/membership/cluster_merge.h"
 #include "placement/membership/connected_nodes.h"
 #include "placement/membership/electorate_topic.h"
+#include "placement/membership/policy_agreement.h"
 #include "placement/membership/view_driver.h"
 #include "placement/owners/child_faults.h"
 #include "placement/owners/draining.h"
@@ -57,6 +58,7 @@ struct SupervisionState {
     draining.connect(resolver);
     faults.connect(stores);
     topics.insert(topics.begin(), &clocks);
+    topics.push_back(&policy);
     topics.push_back(&links);
     topics.push_back(&dispatcher);
     topics.push_back(&dispatcher.census());
@@ -89,6 +91,7 @@ struct SupervisionState {
   Stores stores;
   std::optional<DatabaseWatch> database_watch;
   ClusterMerge merge{views, stores.records, stores.checkpoints, peer_box};
+  PolicyAgreement policy{settings, peers, views, stores};
   LinkWatch links{settings, peers, views, stores};
   Availability availability{ring, views, connected, stores, links};
   // They are not owned. A member has to hear of the views before it hears of the maps.

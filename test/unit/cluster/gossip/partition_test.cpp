@@ -135,7 +135,7 @@ TEST_F(Quorum, AMemberThatComesBackAloneRunsNothing) {
   EXPECT_TRUE(cluster.run_until([this] { return copies({"b@h2", "c@h3"}) == 12; }, seconds(10)));
 }
 
-TEST(Partitions, MembersThatDisagreeSaySo) {
+TEST(Partitions, ANewcomerWithAnotherSettingSaysSoAndTakesTheRingsPolicy) {
   SimCluster asking{{.partitions = PartitionPolicy::quorum}};
   asking.start("a@h1");
   asking.advance(milliseconds(100));
@@ -143,9 +143,8 @@ TEST(Partitions, MembersThatDisagreeSaySo) {
   asking.start("b@h2", "a@h1");
   asking.advance(seconds(3));
   EXPECT_TRUE(asking.network().logged(
-      "a@h1", "members disagree on what a partition does: here quorum, b@h2 (keep_all)"));
-  EXPECT_TRUE(asking.network().logged(
-      "b@h2", "members disagree on what a partition does: here keep_all, a@h1 (quorum)"));
+      "b@h2", "the ring's partition policy, which is quorum, although it is set to keep_all"));
+  EXPECT_FALSE(asking.network().logged("a@h1", "the ring's partition policy"));
 }
 
 TEST(Partitions, QuorumBesideALegacyMemberGuaranteesNothingAndSaysSo) {

@@ -1,0 +1,82 @@
+// Under which partition policy a member runs.
+#include "cluster/views/policy_choice.h"
+
+#include <gtest/gtest.h>
+
+namespace supervisorring {
+namespace {
+
+// The member is a, in a ring with b and c.
+class PolicyChoice : public testing::Test {
+ protected:
+  using enum PartitionPolicy;
+
+  void others_are(PolicyStance b, PolicyStance c) {
+    facts.others = {{atom("b"), b}, {atom("c"), c}};
+  }
+  void all_vote() { facts.voters = {1, ViewNumber{1}, {atom("a"), atom("b"), atom("c")}}; }
+
+  PolicyFacts facts{.self = atom("a"), .nodes = 3};
+};
+
+TEST_F(PolicyChoice, ANewcomerTakesTheRingsWhateverItIsSetTo) {
+  facts.is_joining = true;
+  for (const PartitionPolicy ring : {keep_all, quorum})
+    for (const PolicyStance own :
+         {PolicyStance{keep_all, {}}, {keep_all, keep_all}, {quorum, quorum}}) {
+      others_are({ring, ring}, {ring, ring});
+      facts.own = own;
+      EXPECT_EQ(choose_policy(facts), ring);
+    }
+}
+
+TEST_F(PolicyChoice, ANewcomerChangesNobodys) {
+  all_vote();
+  facts.own = {quorum, quorum};
+  others_are({keep_all, keep_all}, {keep_all, keep_all});
+  EXPECT_EQ(choose_policy(facts), quorum);
+
+  facts.voters = {};
+  facts.own = {keep_all, keep_all};
+  others_are({quorum, quorum}, {quorum, quorum});
+  EXPECT_EQ(choose_policy(facts), keep_all);
+}
+
+TEST_F(PolicyChoice, TheRingTakesUpQuorumWhenNobodyIsSetAgainstIt) {
+  facts.own = {keep_all, quorum};
+  others_are({keep_all, keep_all}, {keep_all, {}});
+  EXPECT_EQ(choose_policy(facts), keep_all);
+
+  others_are({keep_all, quorum}, {keep_all, {}});
+  EXPECT_EQ(choose_policy(facts), quorum);
+}
+
+TEST_F(PolicyChoice, TheRingGivesUpQuorumOnlyWithAllVoters) {
+  all_vote();
+  facts.own = {quorum, keep_all};
+  others_are({quorum, keep_all}, {quorum, {}});
+  EXPECT_EQ(choose_policy(facts), keep_all);
+
+  facts.others.erase(atom("c"));
+  EXPECT_EQ(choose_policy(facts), quorum);
+}
+
+TEST_F(PolicyChoice, AMemberThatIsCutOffKeepsTheRings) {
+  facts.own = {keep_all, quorum};
+  EXPECT_EQ(choose_policy(facts), keep_all);
+
+  all_vote();
+  facts.own = {quorum, keep_all};
+  EXPECT_EQ(choose_policy(facts), quorum);
+}
+
+TEST_F(PolicyChoice, AVoterThatReturnsDoesNotFollowAStranger) {
+  all_vote();
+  facts.is_joining = true;
+  facts.own = {quorum, quorum};
+  facts.others = {{atom("stranger"), {keep_all, keep_all}}};
+  EXPECT_EQ(choose_policy(facts), quorum);
+}
+
+}  // namespace
+}  // namespace supervisorring

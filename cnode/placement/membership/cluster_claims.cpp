@@ -82,6 +82,22 @@ std::optional<ClusterClaims::OtherCluster> ClusterClaims::oldest_that_serves() c
   return oldest;
 }
 
+bool ClusterClaims::is_offered_states() const {
+  return std::ranges::any_of(foreign_, [this](const Term& node) {
+    const auto theirs = claims_.find(node);
+    return theirs != claims_.end() && theirs->second.cluster > claim().cluster &&
+           theirs->second.stage == ClusterClaim::Stage::yields;
+  });
+}
+
+bool ClusterClaims::has_serving_sibling() const {
+  return std::ranges::any_of(claims_, [own = claim().cluster, this](const auto& each) {
+    const auto& [node, theirs] = each;
+    return theirs.cluster == own && theirs.stage == ClusterClaim::Stage::serves &&
+           ring_.is_up(node);
+  });
+}
+
 std::optional<ClusterClaims::OtherCluster> ClusterClaims::older_cluster() const {
   if (!settings_.uses_voters() || legacy_.any() || !ring_.is_up(ring_.self())) return std::nullopt;
   const auto oldest = oldest_that_serves();

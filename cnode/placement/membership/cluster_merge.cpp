@@ -4,6 +4,28 @@
 
 namespace supervisorring {
 
+namespace {
+
+// A member that does not reach the older cluster never yields.
+constexpr Duration kSiblingsYield = std::chrono::seconds(2);
+// A member that cannot hand its states over must not keep the older cluster's new ids out for ever.
+constexpr Duration kLongestIntake = std::chrono::seconds(60);
+
+}  // namespace
+
+void ClusterMerge::follow_intake(Instant now) {
+  if (views_.is_offered_states() == intake_.has_value()) return;
+  if (intake_) intake_.reset();
+  else intake_ = Intake{now, records_.replica().clock()};
+  states_.forget_imports();
+}
+
+bool ClusterMerge::awaits_state_of(const ChildKey& child, Instant now) {
+  follow_intake(now);
+  return intake_ && now - intake_->since < kLongestIntake &&
+         !states_.has_state_within(child, intake_->own);
+}
+
 std::optional<Term::Pair> ClusterMerge::entry() const {
   return Term::Pair{atom("cluster"), to_term(views_.claim())};
 }
@@ -20,29 +42,42 @@ void ClusterMerge::tick(ProcessContext& context) {
   });
   for (const auto& [node, body] : std::exchange(postponed_, {}))
     (void)handle_offer(context, node, body);  // It has been decoded before.
+  const Instant now = context.time().now;
+  follow_intake(now);
+
   if (phase_ == Phase::erases) return;
   const auto older = views_.older_cluster();
   if (!older) {
-    if (std::exchange(phase_, Phase::apart) == Phase::offers) views_.set_yielding(context, false);
+    if (std::exchange(phase_, Phase::apart) != Phase::apart) views_.set_yielding(context, false);
     return;
   }
-  if (phase_ == Phase::offers && older->cluster == older_) {
-    if (context.time().now - offered_at_ > kStoreTimeout) offer(context);
-    return;
-  }
-  older_ = older->cluster;
+  if (phase_ == Phase::apart || older->cluster != older_) return begin_yielding(context, *older);
+
+  // The first offer comes a tick after the yield, so each member of the older cluster expects it.
+  const bool is_due = phase_ == Phase::offers
+                          ? now - offered_at_ > kStoreTimeout
+                          : !views_.has_serving_sibling() || now - yielded_at_ >= kSiblingsYield;
+  if (!is_due) return;
+  phase_ = Phase::offers;
+  offer(context);
+}
+
+void ClusterMerge::begin_yielding(ProcessContext& context,
+                                  const ClusterClaims::OtherCluster& older) {
+  older_ = older.cluster;
   const store::Header& header = records_.replica().header();
   if (header.clock.empty() && header.records == 0) return views_.become_learner_of(context, older_);
+
   context.log(LogLevel::warning,
-              to_text(older->member, 100) +
+              to_text(older.member, 100) +
                   " belongs to another cluster, which is older: this member "
                   "stops its children, hands its states to that one and joins it");
-  phase_ = Phase::offers;
+  phase_ = Phase::yields;
+  yielded_at_ = context.time().now;
   from_ = {};
   has_damage_ = false;
   views_.set_yielding(context, true);
   if (header.copy_state == store::CopyState::partial) begin_erasing(context);
-  else offer(context);
 }
 
 // After a damaged record the last page has no clock, so that another member's copy is still taken.

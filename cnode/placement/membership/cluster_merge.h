@@ -1,11 +1,13 @@
 // ClusterMerge: how a member goes over to an older cluster, and how one of that takes its states.
 //
-//   apart -> offers -> erases -> apart, as a learner of the older cluster
+//   apart -> yields -> offers -> erases -> apart, as a learner of the older cluster
 //
 // Invariants:
 //   - A member yields only to a cluster that is older and serves. If none serves any more while it
 //     offers, it goes on in its own.
-//   - From its first offer on, it holds no child and shares its records with nobody.
+//   - Once it yields, it holds no child and shares its records with nobody. It offers them when the
+//     other members of its cluster have stopped serving too.
+//   - Meanwhile, the older cluster starts no child whose state may be on its way.
 //   - It erases its records only when all have committed in the older cluster, and are on the disk
 //     of the member that has taken them.
 //
@@ -25,19 +27,29 @@ class ClusterMerge final : public PeerTopic {
   ForeignStates& states() { return states_; }
   const ForeignStates& states() const { return states_; }
 
+  // Tells whether a younger cluster may yet bring the child's state, or a later version of it.
+  bool awaits_state_of(const ChildKey&, Instant now);
+
   std::optional<Term::Pair> entry() const override;
   Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void tick(ProcessContext&) override;
 
  private:
-  enum class Phase : std::uint8_t { apart, offers, erases };
+  enum class Phase : std::uint8_t { apart, yields, offers, erases };
   // The answer to a last page, which waits for the disk.
   struct Receipt {
     Term message;
     store::Clock clock;
   };
+  // The time in which members of younger clusters yield to this one.
+  struct Intake {
+    Instant since;
+    store::Clock own;  // This cluster had these states before.
+  };
 
+  void follow_intake(Instant now);
+  void begin_yielding(ProcessContext&, const ClusterClaims::OtherCluster&);
   void offer(ProcessContext&);
   void handle_taken(ProcessContext&);
   void begin_erasing(ProcessContext&);
@@ -54,7 +66,8 @@ class ClusterMerge final : public PeerTopic {
   store::Key from_;                 // the first key of the page that is under way
   std::optional<store::Key> next_;  // that of the following page, if there is one
   Term offer_;                      // the reference of that page
-  Instant offered_at_;
+  Instant yielded_at_, offered_at_;
+  std::optional<Intake> intake_;
   bool has_damage_ = false;
   std::map<Term, Receipt, Precedes> receipts_;
   std::map<Term, Term, Precedes> postponed_;  // offers that wait for a higher view, by their nodes

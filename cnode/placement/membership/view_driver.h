@@ -116,6 +116,10 @@ class ViewDriver final : public PeerTopic, public CurrentView {
     return claims_.older_cluster();
   }
   bool is_yielding() const { return claims_.is_yielding(); }
+  // Tells whether a member of a younger cluster is up and yields, so that its states are to come.
+  bool is_offered_states() const { return claims_.is_offered_states(); }
+  // Tells whether another member of this cluster is up and still serves.
+  bool has_serving_sibling() const { return claims_.has_serving_sibling(); }
   // These are for ClusterMerge.
   void set_yielding(ProcessContext&, bool yields);
   void become_learner_of(ProcessContext&, ClusterId);

@@ -32,6 +32,11 @@ Route Router::route_now(const Waiting& request, Instant now) const {
   Route route = sup_.manager->routes().route(request.id, request.need, now);
   if (route.kind == Route::Kind::wait && request.may_go_to_proxy && !proxy_.is_nil())
     route = {Route::Kind::there, proxy_};
+
+  const bool would_start = route.kind == Route::Kind::here && request.need == Need::start;
+  if (would_start && awaits_state_ && awaits_state_(request.id, now) &&
+      !sup_.manager->children().view(request.id))
+    return {Route::Kind::wait};
   return route;
 }
 

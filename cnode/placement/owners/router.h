@@ -46,6 +46,9 @@ class Router {
   // For the child manager's process.
   // A member that copies the store may have no view for minutes, so it names one that has, or [].
   void set_proxy(Term node) { proxy_ = std::move(node); }
+  // A child does not start while this function says that its state is on its way.
+  using AwaitsState = std::function<bool(const Term& id, Instant)>;
+  void set_awaits_state(AwaitsState awaits) { awaits_state_ = std::move(awaits); }
   void retry(ProcessContext&);
   bool has_waiting() const { return !waiting_.empty(); }
   // Counts the requests that wait here, or for another member's answer.
@@ -66,6 +69,7 @@ class Router {
 
   SupervisorState& sup_;
   Term proxy_;
+  AwaitsState awaits_state_;
   std::deque<Waiting> waiting_;
   const std::shared_ptr<std::size_t> forwarded_ = std::make_shared<std::size_t>(0);
 };

@@ -36,7 +36,9 @@ const store::Version* epoch_in(const store::Record& record) {
 
 bool have_same_values(const auto& some, const auto& others) {
   return std::ranges::equal(some, others, [](const auto& one, const auto& other) {
-    return one.first == other.first && one.second.value == other.second.value;
+    const store::SideRows &rows = one.second.side_rows, &other_rows = other.second.side_rows;
+    return one.first == other.first && one.second.value == other.second.value &&
+           rows.bytes == other_rows.bytes && rows.digest == other_rows.digest;
   });
 }
 
@@ -77,6 +79,14 @@ ForeignStates::Parts ForeignStates::parts_of(const std::string& name) const {
       parts[record.key.part] = whole_version(*version);
   }
   return parts;
+}
+
+bool ForeignStates::has_state_within(const ChildKey& child, const store::Clock& clock) const {
+  const auto is_covered = [&](const store::RecordPtr& record) {
+    const store::Version* const version = state_in(*record);
+    return version != nullptr && clock.covers(version->dot);
+  };
+  return std::ranges::any_of(records_.replica().group(stored_name(child)), is_covered);
 }
 
 // Without a fence, a holder's write at the same time outranks this one.
@@ -146,8 +156,17 @@ void ForeignStates::settle(ProcessContext& context, ClusterId cluster, const sto
     const auto child = child_named(name);
     if (!child || std::ranges::all_of(theirs, is_known)) continue;
     const Parts own = parts_of(name);
-    if (own.empty()) put(context, name, theirs, Fences::no);
-    if (own.empty() || have_same_values(own, theirs)) continue;
+
+    // The member that came first may have lacked its cluster's last writes.
+    const auto earlier = imports_.find(name);
+    const bool is_as_taken =
+        earlier != imports_.end() && earlier->second == Import{cluster, last_number(own)};
+    if (own.empty() || (is_as_taken && last_number(theirs) > last_number(own))) {
+      put(context, name, theirs, Fences::no);
+      imports_.insert_or_assign(name, Import{cluster, last_number(theirs)});
+    }
+    if (own.empty() || is_as_taken || have_same_values(own, theirs)) continue;
+
     const std::string aside = stored_name(
         {displaced_supervisor(), tuple(cluster_term(cluster), child->supervisor, child->id)});
     // The members of one cluster may bring different versions.

@@ -10,6 +10,8 @@
 // and then replaces each of its instances whose epoch is not higher.
 #pragma once
 
+#include <unordered_map>
+
 #include "cluster/views/view_record.h"
 #include "storage/checkpoints/replica_driver.h"
 #include "storage/interface/keys.h"
@@ -31,6 +33,10 @@ class ForeignStates {
   // Answers ok once the states have committed. `clock` is what the pages up to this one cover.
   // Answers wait if it has asked for a higher view, in which the page has to be given again.
   void take(ProcessContext&, ClusterId from, store::Page, Answer);
+  // Until this is called, a later version from the same cluster replaces a state that was taken.
+  void forget_imports() { imports_.clear(); }
+  // Tells whether the child has a state that the clock covers.
+  bool has_state_within(const ChildKey&, const store::Clock&) const;
 
   // Acts on a page of the displaced states, or only on those of one child. The first cursor is "".
   // Answers {ok, [{Supervisor, Id, Text}], Cursor | done} or {error, Why}.
@@ -45,6 +51,11 @@ class ForeignStates {
   // The last claim of each child's epoch, by the child's name.
   using Epochs = std::map<std::string, store::Version>;
   enum class Fences : bool { no, yes };
+  struct Import {
+    ClusterId cluster;
+    std::int64_t number;  // of the version. Any write in this cluster raises it.
+    bool operator==(const Import&) const = default;
+  };
 
   // These throw Error.
   Parts parts_of(const std::string& name) const;
@@ -62,6 +73,7 @@ class ForeignStates {
   ReplicaDriver& records_;
   Store& store_;
   const CurrentView& views_;
+  std::unordered_map<std::string, Import> imports_;  // by the children's names
 };
 
 }  // namespace supervisorring

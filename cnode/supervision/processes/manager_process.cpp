@@ -49,6 +49,10 @@ void ManagerProcess::started(ProcessContext& context) {
     sup_->manager->handoffs().set_native([&workers = parts_.workers](const ChildSpec& spec) {
       return has_class_for(workers, spec);
     });
+  sup_->router.set_awaits_state(
+      [&merge = parts_.merge, name = sup_->name](const Term& id, Instant now) {
+        return merge.awaits_state_of({name, id}, now);
+      });
   for (const auto& [id, record] : parts_.settings.host->kept_for("handoff", sup_->name))
     sup_->manager->handoffs().source().take_over(id, record, context.time().now);
   refresh_peers(context);

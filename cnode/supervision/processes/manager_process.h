@@ -17,6 +17,7 @@
 #include "placement/legacy/legacy_closures.h"
 #include "placement/legacy/older_members.h"
 #include "placement/manager/move_rate.h"
+#include "placement/membership/cluster_merge.h"
 #include "placement/membership/connected_nodes.h"
 #include "placement/membership/view_driver.h"
 #include "placement/owners/child_faults.h"
@@ -53,6 +54,7 @@ class ManagerProcess : public Process {
     const WorkerRegistry& workers;
     MoveRate& move_rate;
     const NativeRuntime& native;
+    ClusterMerge& merge;
   };
   ManagerProcess(const Parts& parts, std::shared_ptr<SupervisorState> sup)
       : parts_(parts), sup_(std::move(sup)) {}

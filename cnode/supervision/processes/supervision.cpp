@@ -169,7 +169,7 @@ std::unique_ptr<Process> Supervision::manager(std::shared_ptr<SupervisorState> s
   const ManagerProcess::Parts parts{
       all.ring,     all.settings,  all.peers,     all.views,        all.resolver,
       all.draining, all.connected, all.faults,    all.stores.store, all.stores.children,
-      all.dropped,  all.workers,   all.move_rate, all.native};
+      all.dropped,  all.workers,   all.move_rate, all.native,       all.merge};
   return std::make_unique<ManagerProcess>(parts, std::move(sup));
 }
 

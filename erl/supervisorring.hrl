@@ -28,6 +28,7 @@
          seq :: integer() | undefined | '_',      % its place in the supervisor's table
          keeper :: pid() | undefined | '_',
          pid :: pid() | undefined | '_',
+         stand_in = none :: pid() | none | '_',   % gives a candidate its name at its adoption
          %% The last two until the program has taken note of them.
          state = starting :: starting | running | '_'
                            | {exited, Reason :: term()} | {failed, ignore | (Reason :: term())},

@@ -145,9 +145,10 @@ retired() -> [Pid || #child{key = {_, _, {retired, Pid}}} <- ets:tab2list(?CHILD
 -spec adopt(key(), pid(), Place :: pos_integer()) -> boolean().
 adopt(Key, Pid, Place) ->
     case by_pid(Pid) of
-        #child{key = {_, _, {candidate, _}}, state = running} = Child ->
+        #child{key = {_, _, {candidate, _}}, state = running, stand_in = StandIn} = Child ->
             _ = [retire(Old) || #child{pid = Old} <- [lookup(Key)], is_pid(Old)],
-            rename(Child#child{seq = Place}, Key),
+            rename(Child#child{seq = Place, stand_in = none}, Key),
+            _ = [StandIn ! {?ORDER, adopted} || is_pid(StandIn)],
             keep_if_alive(Pid, Key);
         _ -> false
     end.

@@ -142,7 +142,7 @@ start_unless_aborted(Key, Start) ->
     put(?IN_START, true),
     Result = case is_discarded() of
                  true -> aborted;
-                 false -> start(Start)
+                 false -> start(Key, Start)
              end,
     erase(?IN_START),
     case is_discarded() orelse not supervisorring_identity:is_keeper(self(), Key) of
@@ -155,6 +155,21 @@ is_discarded() ->
     receive {?ORDER, discard} -> true
     after 0 -> false
     end.
+
+start({_Sup, _Id, {candidate, _}} = Key, {Module, _, _} = Start)
+  when Module =/= supervisorring_server ->
+    Watcher = supervisorring_stand_in:watch_start(),
+    Result = start(Start),
+    Child = case Result of
+                {ok, Pid} -> Pid;
+                {ok, Pid, _Info} -> Pid;
+                _NotStarted -> none
+            end,
+    StandIn = supervisorring_stand_in:start_returned(Watcher, Child),
+    supervisorring_children:update(Key, [{#child.stand_in, StandIn}]),
+    Result;
+start(_Key, Start) ->
+    start(Start).
 
 %% As supervisor:do_start_child_i/3: whatever else comes back is an error.
 start({Module, Function, Args}) ->

@@ -29,7 +29,7 @@ init({Key, Generation, Token}, Parent, Name) ->
     Sup = element(1, Key),
     receive {?ORDER, go} -> ok end,
     process_flag(trap_exit, true),
-    case named(Name) of
+    case named(Key, Name) of
         ok ->
             supervisorring_gate:started(Key, self()),
             supervisorring_inputs:started(Generation, Token,
@@ -40,9 +40,14 @@ init({Key, Generation, Token}, Parent, Name) ->
             supervisorring_inputs:started(Generation, Token, {proxy_started, Sup, Token, Error})
     end.
 
-named([]) ->
+named(_Key, []) ->
     ok;
-named(Name) ->
+named({_Sup, _Id, {candidate, _}} = Key, Name) ->
+    case supervisorring_stand_in:hold_name(Name) of
+        {ok, StandIn} -> supervisorring_children:update(Key, [{#child.stand_in, StandIn}]);
+        taken -> {error, {already_registered, whereis(Name)}}
+    end;
+named(_Key, Name) ->
     try register(Name, self()) of
         true -> ok
     catch

@@ -111,7 +111,7 @@ class Actor : public ActorBase {
     if (outcome) return std::move(outcome).value();
     return reply(tuple(atom("error"), tuple(atom("bad_request"), binary(outcome.error()))));
   }
-  Reaction handle_cast(const Term& request) override { return handle_without_reply(request); }
+  Reaction handle_cast(const Term& request) override { return handle_without_reply(request, true); }
   Reaction handle_info(const Term& message) override { return handle_without_reply(message); }
 
   std::optional<Term> save_state() override {
@@ -214,9 +214,10 @@ class Actor : public ActorBase {
     return *std::move(loaded);
   }
 
-  Reaction handle_without_reply(const Term& message) {
+  Reaction handle_without_reply(const Term& message, bool is_cast = false) {
     const Outcome outcome = dispatch(message, nullptr);
     if (!outcome) detail::fail_if_durable(outcome.error());
+    if (!outcome && is_cast) detail::fail_if_transferred(outcome.error());
     if (!outcome) process().log(Severity::warning, "message dropped: " + outcome.error());
     return noreply();
   }

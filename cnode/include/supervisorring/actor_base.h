@@ -21,6 +21,8 @@ namespace detail {
 // No handler takes the current message. Throws GenServer::Exit if it is a saved one (durable.h),
 // which must not be dropped.
 void fail_if_durable(std::string_view why);
+// The same for a cast that a migrate function has sent. The handoff then fails.
+void fail_if_transferred(std::string_view why);
 }  // namespace detail
 
 // A further base for the class of a server on demand. activate() runs in each new object, when it

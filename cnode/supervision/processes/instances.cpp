@@ -118,6 +118,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket,
     return call_on_target(context, ticket, transfer, transfer.callback);
   }
   if (paused_.erase(from.pid) > 0) resume_native(context, native_, from.pid);
+  if (from.native) expect_transfer(context, native_, from.pid);
   const Term call = tuple(sup_.module, atom(name_of(transfer.callback)),
                           list({child_for_callback(transfer.spec), from.access, to.access}));
   instruct(ticket, tuple(atom("transfer"), call, transfer.from_shadow ? to.pid : from.pid,
@@ -387,6 +388,7 @@ void Instances::start_native(ProcessContext& context, const Candidate& candidate
                       .held = NativeHeld::yes,
                       .child = {sup_.name, candidate.spec->id},
                       .is_candidate = true,
+                      .may_run_early = !candidate.awaits_state,
                       .server = server_options(candidate.spec->start)},
                      Role::candidate);
 }

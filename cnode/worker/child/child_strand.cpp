@@ -158,6 +158,7 @@ std::optional<Mailbox::Queued> ChildStrand::next_event() {
 }
 
 bool ChildStrand::passes_hold(const ChildEvent& event) const {
+  if (std::holds_alternative<event::Release>(event)) return true;
   return has_suspended_handler() ? work_->awaited.is_answer(event) : runner().brings_rows(event);
 }
 

@@ -114,6 +114,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   Awaited& awaited() { return work().awaited; }
   RequestId new_request() { return RequestId{next_number_++}; }
   void trap_exit(bool trap);
+  bool is_tentative() const { return work_ && work_->start.is_tentative(); }
   bool is_handed_off() const { return handed_off_; }
   void note_no_conflict() { merged_ = false; }
 

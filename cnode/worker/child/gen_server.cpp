@@ -33,6 +33,11 @@ void detail::fail_if_durable(std::string_view why) {
     throw GenServer::Exit{tuple(atom("bad_request"), binary(why))};
 }
 
+void detail::fail_if_transferred(std::string_view why) {
+  if (ChildStrand::running().is_tentative())
+    throw GenServer::Exit{tuple(atom("bad_request"), binary(why))};
+}
+
 GenServer::Process GenServer::process() const {
   if (!strand_) throw std::logic_error("process() was used before init()");
   if (!strand_->runs_here())

@@ -8,6 +8,7 @@
 #include "otp/node/system_message.h"
 #include "otp/term/extent.h"
 #include "otp/util/overloaded.h"
+#include "worker/child/name_stand_in.h"
 #include "worker/child/open_stream.h"
 
 namespace supervisorring {
@@ -33,6 +34,11 @@ Term* addressee_of(ChildAction& any) {
   if (auto* const cast = std::get_if<action::Cast>(&any)) return &cast->to;
   if (auto* const call = std::get_if<action::Call>(&any)) return &call->to;
   return nullptr;
+}
+
+// An Actor answers so if none of its handlers takes the request.
+bool is_refusal(const Term& reply) {
+  return reply.is_tagged("error", 2) && reply[1].is_tagged("bad_request", 2);
 }
 
 bool is_quiet(const Term& reason) {
@@ -87,6 +93,10 @@ void NativeChild::started(ProcessContext& context) {
       ChildStrand::Identity{context.self(), stem, start.held == NativeHeld::yes, start.is_first,
                             std::move(start.child), start.server.has_value(), is_candidate_});
   if (start.server) rare().server = std::make_unique<ServerFront>(context, *this, *start.server);
+  if (const Term name = local_name(strand_->worker());
+      start.may_run_early && !has_proxy_ && !name.is_nil())
+    rare().stand_in =
+        context.spawn(std::make_unique<NameStandIn>(context.self()), {name}).value_or(Term());
   if (strand_->worker().name.is_tagged("global", 2)) begin_with_global_name(context);
   else strand_->begin();
 }
@@ -102,6 +112,7 @@ void NativeChild::set_congested(bool congested) {
 }
 
 void NativeChild::ended(ProcessContext& context, const Term& reason) {
+  end_stand_in(context);
   if (starting_) answer_start(context, NativeStartFailed{reason});
   if (!strand_) return;
   if (server() && reason.is_atom("shutdown")) server()->shut_down(context);
@@ -144,6 +155,10 @@ void NativeChild::handle_message(ProcessContext& context, const Term& message) {
     if (message[1].is_atom("resume")) return resume(context);
     if (message[1].is_atom("grace_over")) return check_drained(context);
     if (message[1].is_atom("unseal")) return unseal();
+    if (message[1].is_atom("transfer")) {
+      transfer_ = Transfer::expected;
+      return;
+    }
     rare().forward_limit_reached = true;
     return finish_end(context);
   }
@@ -308,13 +323,7 @@ void NativeChild::handle_control(ProcessContext& context, const Term& from, cons
     else context.reply(from, atom("true"));
     return;
   }
-  if (what == "release") {
-    rare().asker = from;
-    event::Release release{.kind = static_cast<event::Release::Kind>(request[3].to_int64())};
-    if (request[2].is_tuple(1))
-      release.state = server() ? server()->load(request[2][0]) : request[2][0];
-    return strand_->push_urgent(std::move(release));
-  }
+  if (what == "release") return handle_control_release(from, request);
   if (what != "seal" && what != "conflict") return;
   if (phase_ != Phase::paused && phase_ != Phase::frozen)
     return context.fail_call(from, atom("busy"));
@@ -322,6 +331,24 @@ void NativeChild::handle_control(ProcessContext& context, const Term& from, cons
   unseal();
   rare().asker = from;
   strand_->push_urgent(event::Conflict{request[2][0]});
+}
+
+void NativeChild::handle_control_release(const Term& from, const Term& request) {
+  using Kind = event::Release::Kind;
+  rare().asker = from;
+  event::Release release{.kind = static_cast<Kind>(request[3].to_int64())};
+  if (request[2].is_tuple(1))
+    release.state = server() ? server()->load(request[2][0]) : request[2][0];
+
+  const bool was_tentative = transfer_ == Transfer::tentative;
+  if (transfer_ == Transfer::awaited || was_tentative) {
+    if (release.kind == Kind::tentative) transfer_ = Transfer::tentative;
+    if (release.kind == Kind::final) transfer_ = Transfer::committed;
+  }
+
+  // The commit must not overtake a cast of migrate, which the class may refuse.
+  if (was_tentative && !release.state && !server()) strand_->push(std::move(release));
+  else strand_->push_urgent(std::move(release));
 }
 
 // ---- what the strand wants done -------------------------------------------------------------
@@ -363,7 +390,6 @@ void NativeChild::dispatch(ProcessContext& context, ChildAction& any) {
       [&](const action::Unlink& a) { context.unlink(a.pid); },
       [&](const action::SendExit& a) { context.exit_signal(a.pid, a.reason); },
       [&](const action::Log& a) { context.log(a.level, describe() + ": " + a.text); },
-      [&](const action::StateTaken& a) { answer_asker(context, Term::boolean(a.is_used)); },
       [&](const action::LeaveAll&) {
         memberships().leave_all_but(context, strand_->worker().name);
       },
@@ -378,9 +404,32 @@ void NativeChild::dispatch(ProcessContext& context, ChildAction& any) {
   std::visit(cases, any);
 }
 
+// Few migrate functions look at their replies, so a refusal has to fail the call.
 void NativeChild::perform(ProcessContext& context, const action::Reply& reply) {
-  context.reply(reply.from, reply.value);
+  const bool is_to_migrate = transfer_ != Transfer::none || phase_ == Phase::paused;
+  if (is_to_migrate && is_refusal(reply.value)) context.fail_call(reply.from, reply.value[1]);
+  else context.reply(reply.from, reply.value);
   if (rare_ && rare_->deferred.erase(reply.from) > 0) check_drained(context);
+}
+
+// Callers by name reach a candidate only when it has its state.
+void NativeChild::perform(ProcessContext& context, const action::StateTaken& taken) {
+  const Term answer = Term::boolean(taken.is_used);
+  if (transfer_ != Transfer::committed) return answer_asker(context, answer);
+  transfer_ = Transfer::none;
+  const Term name = local_name(strand_->worker());
+  if (name.is_nil()) return answer_asker(context, answer);
+
+  // The name is free once the signal has been delivered.
+  end_stand_in(context);
+  context.run_in(context.self(), [this, name, answer](ProcessContext& own) {
+    if (own.register_name(name)) answer_asker(own, answer);
+    else own.exit(tuple(atom("already_started"), own.whereis(name).value_or(name)));
+  });
+}
+
+void NativeChild::end_stand_in(ProcessContext& context) {
+  if (rare_) context.exit_signal(std::exchange(rare_->stand_in, Term()), atom("noproc"));
 }
 
 // A link that breaks is to cost a server its object, and not this process with its queue. So a
@@ -676,6 +725,7 @@ void NativeChild::take_back_mailbox() {
 
 // The child stays and handles what has waited.
 void NativeChild::resume(ProcessContext& context) {
+  if (transfer_ == Transfer::expected) transfer_ = Transfer::none;
   if (!rare_ || !rare_->handing || rare_->new_pid.is_pid() || phase_ == Phase::halted) return;
   unseal();
   const auto handing = std::move(rare_->handing);

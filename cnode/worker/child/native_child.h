@@ -55,6 +55,7 @@ class NativeChild : public MailboxProcess {
       : runtime_(runtime),
         starting_(std::make_unique<Starting>(std::move(start), std::move(asker), std::move(then))),
         parent_(starting_->start.parent),
+        transfer_(starting_->start.may_run_early ? Transfer::awaited : Transfer::none),
         is_candidate_(starting_->start.is_candidate),
         has_proxy_(starting_->start.proxy.is_pid()) {}
 
@@ -88,9 +89,19 @@ class NativeChild : public MailboxProcess {
     forwarding
   };
 
+  // While a migrate function may be calling the child.
+  enum class Transfer : std::uint8_t {
+    none,
+    awaited,    // by a candidate that is held
+    tentative,  // The candidate runs before its commit.
+    committed,  // The candidate takes its last state.
+    expected,   // of the holder
+  };
+
   static constexpr std::uint8_t kSuspension = Mailbox::suspended | Mailbox::suspend_asked;
 
   void handle_control(ProcessContext&, const Term& from, const Term& request);
+  void handle_control_release(const Term& from, const Term& request);
   bool has_open_calls(Instant now) const;
   void handle_control_pause(ProcessContext&, const Term& from, const Term& patience_ms);
   bool is_idle() const;
@@ -127,6 +138,8 @@ class NativeChild : public MailboxProcess {
   void dispatch(ProcessContext&, ChildAction&);
   void perform(ProcessContext&, const child_action::Erpc&);
   void perform(ProcessContext&, const child_action::Reply&);
+  void perform(ProcessContext&, const child_action::StateTaken&);
+  void end_stand_in(ProcessContext&);
   void perform(ProcessContext&, const child_action::Defer&);
   void perform(ProcessContext&, const child_action::Monitor&);
   void perform(ProcessContext&, const child_action::Demonitor&);
@@ -175,6 +188,7 @@ class NativeChild : public MailboxProcess {
     PauseStep step{};                // the last flush or freeze
     std::optional<Term> end_reason;  // what the strand ended with
     Term new_pid;                    // where messages go, when forwarding
+    Term stand_in;                   // a candidate's NameStandIn
     std::size_t open_forwards = 0;   // and replies that wait for a checkpoint
     std::int64_t number = 0;         // what epoch() gives, once it was asked for
     bool forward_limit_reached = false;
@@ -209,6 +223,7 @@ class NativeChild : public MailboxProcess {
   bool began_ = false;          // its init answered ok
   bool sends_unasked_ = false;  // the action that is being performed does
   bool port_is_full_ = false;
+  Transfer transfer_;
   const bool is_candidate_, has_proxy_;
 };
 

@@ -145,7 +145,8 @@ Term start_native(ProcessContext& context, NativeRuntime& runtime, NativeStart s
       return {};
     }
   }
-  const SpawnOptions options{name, TrapExit::no, start.parent, start.proxy};
+  const SpawnOptions options{start.may_run_early ? Term() : name, TrapExit::no, start.parent,
+                             start.proxy};
   if (runtime.impl().ensure_janitor(context)) {
     auto child =
         std::make_unique<NativeChild>(runtime.impl(), std::move(start), context.self(), then);
@@ -198,6 +199,10 @@ void pause_native(ProcessContext& context, NativeRuntime& runtime, const Term& p
 
 void resume_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid) {
   context.send(pid, control(runtime, "resume"));
+}
+
+void expect_transfer(ProcessContext& context, NativeRuntime& runtime, const Term& pid) {
+  context.send(pid, control(runtime, "transfer"));
 }
 
 void is_native_idle(ProcessContext& context, NativeRuntime& runtime, const Term& pid,

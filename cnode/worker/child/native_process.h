@@ -113,6 +113,8 @@ struct NativeStart {
   SupervisedChild child = {};
   bool is_first = false;      // no instance of the child is known to have run
   bool is_candidate = false;  // another instance holds the child until a handoff commits
+  // The candidate may run before then, to answer migrate. So it gets its local name at the commit.
+  bool may_run_early = false;
   std::optional<ServerOptions> server = {};
 };
 
@@ -175,6 +177,10 @@ void pause_native(ProcessContext&, NativeRuntime&, const Term& pid, Duration tim
                   NativeContinuation then);
 // The child handles the messages that were held, in order.
 void resume_native(ProcessContext&, NativeRuntime&, const Term& pid);
+
+// A migrate function is about to call the child, which is not paused. Until it is resumed, a
+// request that it refuses fails the call, as with a paused child or a candidate.
+void expect_transfer(ProcessContext&, NativeRuntime&, const Term& pid);
 
 // REQUIRES of all that follow: the child is paused.
 

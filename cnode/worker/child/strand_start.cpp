@@ -55,6 +55,7 @@ void StrandStart::begin(ChildStrand& strand) {
 
 void StrandStart::release(ChildStrand& strand, const child_event::Release& release) {
   const std::unique_ptr<Early> early = std::move(early_);
+  is_tentative_ = release.kind == child_event::Release::Kind::tentative;
   const bool has_begun = early || strand.state_ == ChildStrand::State::running;
   // While it is held, a crash ends the start, and does not make yet another object.
   strand.state_ = ChildStrand::State::held;

@@ -36,7 +36,10 @@ class StrandStart {
   // The answer waits for a suspended setup(). Meanwhile the child is `running`, so that it gets its
   // own answers, but any end of it is a failed start.
   bool is_unanswered() const { return unanswered_ != Unanswered::nothing; }
-  bool is_over() const { return !is_unanswered() && !early_; }
+  bool is_over() const { return !is_unanswered() && !early_ && !is_tentative_; }
+
+  // The child is a candidate that runs before its commit, so its messages are those of migrate.
+  bool is_tentative() const { return is_tentative_; }
 
   // Tells the process if the object's code has run for long since then.
   static void note_setup_time(ChildStrand&, Instant began);
@@ -60,6 +63,7 @@ class StrandStart {
   std::unique_ptr<Early> early_;
   Instant setup_resumed_;  // The setup() got its state then, or was suspended without awaiting one.
   Unanswered unanswered_ = Unanswered::nothing;
+  bool is_tentative_ = false;
 };
 
 }  // namespace supervisorring

@@ -1,0 +1,249 @@
+%% Has the registered name of an instance whose state is being written, and holds the calls to it.
+%%
+%% Callers by name do not pass the gate. Without a stand-in, a candidate would answer them from its
+%% initial state, and migrate/3 would then overwrite their updates. The instance's own processes and
+%% migrate/3 get through, and so does every message that is not a call.
+%%
+%%   watching -> holding -> lingering
+%%
+%% A gen_server has its name before its start function returns. So the stand-in of a candidate
+%% traces the keeper, and has the new process suspend itself ahead of the first call.
+-module(supervisorring_stand_in).
+
+-include("../supervisorring.hrl").
+
+-export([watch_start/0, start_returned/2, hold_name/1, hold_for/2]).
+-export([watching/1, holding_name/2, holding_for/2]).
+
+-type call() :: {'$gen_call', gen_server:from(), Request :: term()}.
+
+%% `suspend' is the tag of the open request to suspend. `early' has the callers that were in the
+%% instance's mailbox when it lost its name.
+-record(hold, {pid :: pid(),
+               monitor :: reference(),
+               keeper :: pid(),
+               name = [] :: atom() | [],
+               suspend = none :: none | reference(),
+               early = [] :: [gen_server:from()],
+               calls = [] :: [call()]}).
+
+-define(ASK_MS, 1000).
+-define(LINGER_MS, 1000).
+
+%% A keeper calls this before the start function of a candidate.
+-spec watch_start() -> StandIn :: pid().
+watch_start() ->
+    StandIn = spawn_opt(?MODULE, watching, [self()], [{priority, high}]),
+
+    %% A process has only one tracer. Under a debugger's, the name is taken after the start.
+    _ = erlang:trace_info(self(), tracer) =:= {tracer, []} andalso
+        erlang:trace(self(), true, [procs, {tracer, StandIn}]),
+    StandIn.
+
+%% The keeper calls this afterwards. A stand-in that is returned has to be told of the adoption.
+-spec start_returned(StandIn :: pid(), Child :: pid() | none) -> pid() | none.
+start_returned(StandIn, Child) ->
+    _ = erlang:trace_info(self(), tracer) =:= {tracer, StandIn} andalso
+        erlang:trace(self(), false, [procs]),
+
+    Alias = monitor(process, StandIn, [{alias, reply_demonitor}]),
+    StandIn ! {?ORDER, {returned, Child, Alias}},
+    receive
+        {Alias, Answer} -> Answer;
+        {'DOWN', Alias, process, _, _} -> none
+    end.
+
+%% The proxy of a candidate calls this instead of registering its name.
+-spec hold_name(atom()) -> {ok, StandIn :: pid()} | taken.
+hold_name(Name) ->
+    proc_lib:start(?MODULE, holding_name, [self(), Name], infinity, [{priority, high}]).
+
+%% Holds the calls to the name of a running instance until the process `Runner' has ended.
+-spec hold_for(Instance :: pid(), Runner :: pid()) -> ok.
+hold_for(Instance, Runner) ->
+    proc_lib:start(?MODULE, holding_for, [Instance, Runner]).
+
+%% Watching
+
+-spec watching(Keeper :: pid()) -> ok.
+watching(Keeper) ->
+    _ = monitor(process, Keeper, [{tag, ?ORDER}]),
+    await_child(Keeper).
+
+-spec await_child(Keeper :: pid()) -> ok.
+await_child(Keeper) ->
+    receive
+        {trace, Keeper, spawn, Pid,
+         {proc_lib, init_p, [_, _, gen, init_it, [_, _, _, {local, _} | _]]}} ->
+            Tag = make_ref(),
+            Pid ! {system, {self(), Tag}, suspend},
+            holding((new(Pid, Keeper))#hold{suspend = Tag});
+        {?ORDER, {returned, Child, Alias}} when is_pid(Child), node(Child) =:= node() ->
+            answer(Alias, take_name(new(Child, Keeper)));
+        {?ORDER, {returned, _Child, Alias}} ->
+            Alias ! {Alias, none},
+            ok;
+        {?ORDER, _Monitor, process, Keeper, _Reason} ->
+            ok;
+        _OtherTrace ->
+            await_child(Keeper)
+    end.
+
+-spec new(Instance :: pid(), Keeper :: pid()) -> #hold{}.
+new(Pid, Keeper) -> #hold{pid = Pid, keeper = Keeper, monitor = monitor(process, Pid)}.
+
+-spec answer(reference(), #hold{}) -> ok.
+answer(Alias, #hold{name = [], suspend = none}) ->
+    Alias ! {Alias, none},
+    ok;
+answer(Alias, Hold) ->
+    Alias ! {Alias, self()},
+    holding(Hold).
+
+-spec holding_name(Proxy :: pid(), atom()) -> ok.
+holding_name(Proxy, Name) ->
+    try register(Name, self()) of
+        true ->
+            proc_lib:init_ack({ok, self()}),
+            holding((new(Proxy, Proxy))#hold{name = Name})
+    catch
+        error:badarg -> proc_lib:init_ack(taken)
+    end.
+
+-spec holding_for(Instance :: pid(), Runner :: pid()) -> ok.
+holding_for(Instance, Runner) ->
+    _ = monitor(process, Runner, [{tag, ?ORDER}]),
+    Hold = take_name(new(Instance, Instance)),
+    proc_lib:init_ack(ok),
+    holding(Hold).
+
+%% Holding
+
+-spec take_name(#hold{}) -> #hold{}.
+take_name(#hold{pid = Pid, name = []} = Hold) ->
+    try
+        {registered_name, Name} = process_info(Pid, registered_name),
+        true = unregister(Name),
+        true = register(Name, self()),
+        Hold#hold{name = Name, early = early_callers(Hold)}
+    catch
+        error:_NamelessOrEnded -> Hold
+    end;
+take_name(Hold) ->
+    Hold.
+
+-spec early_callers(#hold{}) -> [gen_server:from()].
+early_callers(#hold{suspend = none}) ->
+    [];
+early_callers(#hold{pid = Pid} = Hold) ->
+    [From || {messages, Messages} <- [process_info(Pid, messages)],
+             {'$gen_call', {Caller, _} = From, _} <- Messages, not is_own(Caller, Hold)].
+
+-spec holding(#hold{}) -> ok.
+holding(#hold{pid = Pid, monitor = Monitor, keeper = Keeper, suspend = Tag} = Hold) ->
+    receive
+        {Tag, _Suspended} when is_reference(Tag) ->
+            holding(resume(take_name(Hold)));
+        {?ORDER, {returned, Pid, Alias}} ->
+            answer(Alias, take_name(Hold));
+        {?ORDER, {returned, _AnotherProcess, Alias}} ->
+            Alias ! {Alias, none},
+            step_down(Hold);
+        {?ORDER, {pass, Call}} ->
+            _ = [Pid ! Call || lists:member(Call, Hold#hold.calls)],
+            holding(Hold#hold{calls = lists:delete(Call, Hold#hold.calls)});
+        {?ORDER, adopted} ->
+            step_down(Hold);
+        {?ORDER, _Monitor, process, _KeeperOrRunner, _Reason} ->
+            step_down(Hold);
+        %% None of the held calls has reached the instance. A signal causes no crash report.
+        {'DOWN', Monitor, process, _, _} ->
+            exit(self(), noproc),
+            ok;
+        {'$gen_call', {Caller, _}, _} = Call when is_pid(Caller) ->
+            holding(hold(Call, Hold));
+        Trace when element(1, Trace) =:= trace, element(2, Trace) =:= Keeper ->
+            holding(Hold);
+        Message ->
+            Pid ! Message,
+            holding(Hold)
+    end.
+
+%% The instance is suspended. It hands its early calls over, and then goes on.
+-spec resume(#hold{}) -> #hold{}.
+-dialyzer({no_improper_lists, resume/1}).
+resume(#hold{pid = Pid, early = Early} = Hold) ->
+    StandIn = self(),
+    Take = fun(State) ->
+        _ = [receive {'$gen_call', From, _} = Call -> StandIn ! Call after 0 -> ok end
+             || From <- Early],
+        State
+    end,
+
+    %% The replies go to an alias that is not active.
+    Nobody = alias(),
+    true = unalias(Nobody),
+    _ = [Pid ! {system, {StandIn, [alias | Nobody]}, Request}
+         || Request <- [{replace_state, Take} || Early =/= []] ++ [resume]],
+    Hold#hold{suspend = none, early = []}.
+
+-spec hold(call(), #hold{}) -> #hold{}.
+hold({'$gen_call', {Caller, _}, _} = Call, #hold{pid = Pid, calls = Calls} = Hold) ->
+    case is_own(Caller, Hold) of
+        true ->
+            Pid ! Call,
+            Hold;
+        false ->
+            StandIn = self(),
+            _ = spawn(fun() -> runs_migrate(Caller) andalso (StandIn ! {?ORDER, {pass, Call}}) end),
+            Hold#hold{calls = [Call | Calls]}
+    end.
+
+-spec is_own(Caller :: term(), #hold{}) -> boolean().
+is_own(Keeper, #hold{keeper = Keeper}) ->
+    true;
+is_own(Caller, Hold) when is_pid(Caller), node(Caller) =:= node() ->
+    case process_info(Caller, parent) of
+        {parent, Parent} -> is_own(Parent, Hold);
+        undefined -> false
+    end;
+is_own(_Caller, _Hold) ->
+    false.
+
+%% A C node has no gate, and spawns the function on the BEAM to which its child moves.
+-spec runs_migrate(Caller :: pid()) -> boolean().
+runs_migrate(Caller) ->
+    Question = [Caller, [initial_call, parent]],
+    case supervisorring_remote:multicall([node(Caller)], erlang, process_info, Question, ?ASK_MS) of
+        [{ok, [{initial_call, {supervisorring_transfer, runner, _}}, _]}] -> true;
+        [{ok, [_, {parent, Parent}]}] when is_pid(Parent), node(Caller) =:= node() ->
+            supervisorring_routing:has_gate(node(Parent)) =:= false;
+        _ -> false
+    end.
+
+%% Lingering
+
+-spec step_down(#hold{}) -> ok.
+step_down(#hold{pid = Pid, name = Name, calls = Calls} = Hold) ->
+    _ = process_flag(priority, normal),
+    lists:foreach(fun(Call) -> Pid ! Call end, lists:reverse(Calls)),
+
+    try Name =/= [] andalso unregister(Name) andalso register(Name, Pid)
+    catch error:badarg -> has_ended
+    end,
+    lingering(Hold#hold{calls = [], early = []}, 0).
+
+%% Those who have called the name monitor this process until the instance has answered.
+-spec lingering(#hold{}, timeout()) -> ok.
+lingering(#hold{pid = Pid, monitor = Monitor, suspend = Tag} = Hold, Ms) ->
+    receive
+        {Tag, _Suspended} when is_reference(Tag) -> lingering(resume(Hold), 0);
+        {'DOWN', Monitor, process, _, Reason} -> exit(self(), Reason), ok;
+        Order when element(1, Order) =:= ?ORDER -> lingering(Hold, Ms);
+        Message -> Pid ! Message, lingering(Hold, Ms)
+    after Ms ->
+        case {Tag, process_info(self(), [monitored_by, links])} of
+            {none, [{monitored_by, []}, {links, []}]} -> ok;
+            _ -> lingering(Hold, ?LINGER_MS)
+        end
+    end.

@@ -441,4 +441,7 @@ used() ->
       "  %{id: __MODULE__, start: start, type: :supervisor}\n"
       "end\n"
       "defoverridable migrate: 3, conflict: 3,\n"
-      "  match: 1, get_all: 0, add: 1, del: 1, child_spec: 1\n">>.
+      "  match: 1, get_all: 0, add: 1, del: 1, child_spec: 1\n"
+      "Module.register_attribute(__MODULE__, :supervisorring_defaults, persist: true)\n"
+      "@supervisorring_defaults [:migrate, :conflict]\n"
+      "@on_definition {:supervisorring_plain, :on_definition}\n">>.

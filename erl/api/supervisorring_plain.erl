@@ -8,7 +8,7 @@
 
 -export([child_spec/1, start_link/1, init/1, migrate/3, conflict/3]).
 %% The defaults of `use Supervisorring'.
--export([default_migrate/3, default_conflict/4]).
+-export([default_migrate/3, default_conflict/4, on_definition/6]).
 
 -type option() :: {name, supervisorring:sup()}
                 | {strategy, supervisor:strategy()}
@@ -72,6 +72,18 @@ default_conflict(Module, Child, Other, Kept) ->
         conflict -> ran(migrate);
         undefined -> Result
     end.
+
+%% Elixir calls it for each function of a module that has `use Supervisorring'. The attribute tells
+%% supervisorring_transfer which defaults the module has kept.
+-spec on_definition(Env :: #{module := module(), atom() => term()}, Kind :: atom(), Name :: atom(),
+                    Args :: [term()], Guards :: term(), Body :: term()) -> ok.
+on_definition(#{module := Module}, def, Name, [_, _, _], _Guards, _Body)
+  when Name =:= migrate; Name =:= conflict ->
+    Elixir = 'Elixir.Module',
+    Defaults = Elixir:get_attribute(Module, supervisorring_defaults),
+    Elixir:put_attribute(Module, supervisorring_defaults, lists:delete(Name, Defaults));
+on_definition(_Env, _Kind, _Name, _Args, _Guards, _Body) ->
+    ok.
 
 ask_module({_Id, _Type, [Module]}, Function, Pids) ->
     Loaded = code:ensure_loaded(Module),

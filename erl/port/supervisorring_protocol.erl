@@ -70,7 +70,7 @@
               | {passivate, pid(), Ms :: pos_integer()}
               | {passivate_paused, pid()}
               | {retire, Old :: pid(), Successor :: pid(), ByPid :: boolean()}.
--type callback() :: {module(), migrate | conflict,
+-type callback() :: {module(), migrate | conflict | conflict_or_migrate | conflict_or_keep,
                      Args :: [{id(), worker | supervisor, [module()] | dynamic} | pid()]}.
 
 %% Events

@@ -9,7 +9,7 @@
 -include("../supervisorring.hrl").
 
 -export([start/2, suspend/3, transfer/4, resume/1, retire/3, passivate/1]).
--export([may_migrate/2]).
+-export([may_migrate/2, conflict_or_migrate/4, conflict_or_keep/4]).
 -export([runner/2]).
 
 -type call() :: supervisorring_protocol:callback().
@@ -135,7 +135,60 @@ stop_if_retired(Pid) ->
 may_migrate(supervisorring_plain, [Module]) -> has_migrate(Module, 2);
 may_migrate(supervisorring_plain, _Modules) -> false;
 may_migrate([], _Modules) -> false;
-may_migrate(Module, _Modules) -> has_migrate(Module, 3).
+may_migrate(Module, Modules) ->
+    has_migrate(Module, 3) andalso
+        (not lists:member(migrate, defaults(Module)) orelse
+             may_migrate(supervisorring_plain, Modules)).
+
+%% These two settle a merge. A C node calls them on the BEAM of `Kept'. Here `Other' has the longer
+%% history, so a child's migrate/2 also stands in for its conflict/2.
+-spec conflict_or_migrate(module(), Child :: tuple(), Other :: pid(), Kept :: pid()) -> term().
+conflict_or_migrate(Module, Child, Other, Kept) ->
+    Result = has_conflict(Module) andalso {ok, Module:conflict(Child, Other, Kept)},
+    case Result =:= false orelse Result =:= {ok, ran(none)} of
+        false -> element(2, Result);
+        true -> migrate_if_any(Module, Child, Other, Kept)
+    end.
+
+%% Here `Kept' has the longer history.
+-spec conflict_or_keep(module(), Child :: tuple(), Other :: pid(), Kept :: pid()) -> term().
+conflict_or_keep(Module, Child, Other, Kept) ->
+    case {has_conflict(Module), has_migrate(Module, 3)} of
+        {true, _} -> Module:conflict(Child, Other, Kept);
+        {false, true} -> migrate_from_kept(Module, Child, Other, Kept);
+        {false, false} -> ran(none)
+    end.
+
+%% The default conflict/3 only calls migrate/3, if that is the user's.
+has_conflict(Module) ->
+    {module, Module} = code:ensure_loaded(Module),
+    erlang:function_exported(Module, conflict, 3) andalso defaults(Module) =/= [conflict].
+
+defaults(Module) ->
+    proplists:get_value(supervisorring_defaults, Module:module_info(attributes), []).
+
+migrate_if_any(Module, {_Id, _Type, Modules} = Child, Other, Kept) ->
+    case may_migrate(Module, Modules) of
+        true -> _ = Module:migrate(Child, Other, Kept), ran(migrate);
+        false -> ran(none)
+    end.
+
+ran(Function) -> {'$supervisorring_ran', Function}.
+
+%% A migrate function may merge the old state into the new one, so what `Other' has afterwards is
+%% brought back. If `Other' fails, `Kept' goes on without it.
+migrate_from_kept(Module, Child, Other, Kept) ->
+    _ = supervisorring_remote:multicall([node(Kept)], supervisorring_stand_in, hold_for,
+                                        [Kept, self()], ?FORWARD_MS),
+    try
+        _ = Module:migrate(Child, Kept, Other),
+        Module:migrate(Child, Other, Kept)
+    catch
+        Class:Reason ->
+            logger:warning("supervisorring: migrate/3 failed in the merge of child ~tP: ~tP",
+                           [element(1, Child), 10, {Class, Reason}, 20])
+    end,
+    ran(none).
 
 has_migrate(Module, Arity) ->
     _ = code:ensure_loaded(Module),
@@ -154,8 +207,8 @@ run({_Module, Function, [_Child | Pids]} = Call, Ms, #guard{key = {Sup, Id}} = B
                   _ -> Runner ! go, await(Monitor, Event, Ms, Guard)
               end,
     case Outcome =/= {error, timeout} andalso system(suspend, Guard, Ms) =/= timeout of
-        true -> result(Function, Outcome, was_disturbed(false));
-        false -> {raised, Function, timeout}
+        true -> result(callback(Function), Outcome, was_disturbed(false));
+        false -> {raised, callback(Function), timeout}
     end.
 
 result(_Function, {ok, none}, _Disturbed) -> {transferred, none, false};
@@ -181,15 +234,15 @@ runner({Module, Function, Args}, Event) ->
     Apply = fun() -> apply_callback(Module, Function, Args) end,
     exit({?MODULE, case Function of
                        migrate -> supervisorring_emitter:handoff(Event, Apply);
-                       conflict -> Apply()
+                       _Merge -> Apply()
                    end}).
 
 %% Returns which function of the user has run. A module need not have either, but one that is
 %% missing may.
 apply_callback(Module, Function, Args) ->
-    try apply(Module, Function, Args) of
+    try call(Module, Function, Args) of
         {'$supervisorring_ran', Ran} -> {ok, Ran};
-        _ -> {ok, Function}
+        _ -> {ok, callback(Function)}
     catch
         error:undef:Stack ->
             case erlang:module_loaded(Module) andalso Stack of
@@ -201,6 +254,14 @@ apply_callback(Module, Function, Args) ->
         exit:Reason -> {error, Reason};
         throw:Thrown -> {error, {nocatch, Thrown}}
     end.
+
+call(Module, Function, Args) when Function =:= migrate; Function =:= conflict ->
+    apply(Module, Function, Args);
+call(Module, Merge, Args) ->
+    apply(?MODULE, Merge, [Module | Args]).
+
+callback(migrate) -> migrate;
+callback(_Merge) -> conflict.
 
 %% Other callers
 

@@ -195,6 +195,12 @@ void define_beam_api(Node& node, const ShimPtr& shim) {
                             replying_to(std::move(done)));
         });
   }
+  for (const char* const name : {"conflict_or_keep", "conflict_or_migrate"})
+    node.define_function("supervisorring_transfer", name, 4,
+                         [](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
+                           run_beam_callback(context, atom("conflict"), arguments[2], arguments[3],
+                                             replying_to(std::move(done)));
+                         });
 }
 
 }  // namespace supervisorring::sim

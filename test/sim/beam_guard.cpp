@@ -49,7 +49,8 @@ class BeamGuard : public Process {
 
   void transfer(ProcessContext& context, const Term& command, const Term& call, Duration limit) {
     if (std::exchange(suspended_, true)) tell(context, "resume");
-    const Term& function = call[1];
+    // The simulated module has conflict/3, so the histories decide nothing.
+    const Term function = atom(call[1].is_atom("migrate") ? "migrate" : "conflict");
     const bool defined =
         !shim_->config.is_on_demand() && (function.is_atom("conflict") || shim_->config.migrates);
     const auto ran = [=, this](ProcessContext& own, const CallResult& outcome) {

@@ -53,6 +53,7 @@ void Supervisor::started(StartToken token, const Term& pid, Instant now,
   if (pid.is_pid()) {
     child.state = ChildState::running;
     give_pid(seq, child, pid);
+    child.set_history(now);
     loops_.started(seq, now);
   } else {
     child.state = ChildState::down;
@@ -153,6 +154,10 @@ void Supervisor::adopt(const SharedSpec& spec, const Term& pid, std::uint64_t pl
   child.state = ChildState::running;
   give_pid(place, child, pid);
   changed(spec->id);
+}
+
+void Supervisor::set_history(const Term& id, Instant since) {
+  if (Child* const child = find_child(id)) child->set_history(since);
 }
 
 void Supervisor::exited(const Term& pid, const Term& reason, Instant now) {
@@ -322,6 +327,7 @@ void Supervisor::take_over(Takeover how, const SharedSpec& spec, const Term& pid
   const Seq seq = place == 0 || place > kMaxPlace || children_.contains(place) ? next_seq_ : place;
   next_seq_ = std::max(next_seq_, seq + 1);
   Child& child = add_child(seq, spec);
+  child.set_history(now);
   recent_.add(spec->id);
   switch (how) {
     case Takeover::terminated: return;
@@ -427,7 +433,9 @@ std::optional<Supervisor::View> Supervisor::find(const Term& id) const {
 Supervisor::View Supervisor::view_of(const Children::Item& item) {
   static const Term none;
   const auto& [seq, child] = item;
-  return {*child.spec, child.spec, child.state, child.has_process() ? child.pid : none, seq};
+  return {*child.spec, child.spec,
+          child.state, child.has_process() ? child.pid : none,
+          seq,         Instant(std::chrono::milliseconds(std::int64_t{child.history_since_ms}))};
 }
 
 std::optional<Term> Supervisor::id_of(const Term& pid) const {

@@ -94,6 +94,8 @@ class Supervisor {
     ChildState state;
     const Term& pid;  // running, stopping: its pid
     std::uint64_t place;
+    // running: when the first of the instances started whose state this one has
+    Instant history_since = {};
   };
 
   Supervisor(Term name, SupervisorFlags flags)
@@ -134,6 +136,8 @@ class Supervisor {
   // The running child has been started elsewhere than here, and takes that place in the table.
   // REQUIRES: the id is not there yet.
   void adopt(const SharedSpec&, const Term& pid, std::uint64_t place);
+  // The running child has the state of an instance whose history began then.
+  void set_history(const Term& id, Instant since);
   // Puts a child into backoff that is down, or is not in the table yet.
   void adopt_failing(const SharedSpec&, const Term& reason, Instant now);
   // If its first start, which is under way, fails, the child stays in the table as terminated.
@@ -253,7 +257,11 @@ class Supervisor {
     Term pid;                    // of its process, or of the last one that it had
     std::unique_ptr<Busy> busy;  // may be null; make_busy()
     ChildState state = ChildState::down;
+    std::int64_t history_since_ms : 56 = 0;  // It fills the padding.
 
+    void set_history(Instant since) {
+      history_since_ms = since.time_since_epoch() / std::chrono::milliseconds(1);
+    }
     StartToken token() const { return busy ? busy->token : 0; }
     // It is not in the table yet, for who asks.
     bool starts_first() const {

@@ -1,5 +1,7 @@
 #include "placement/handoff/protocol.h"
 
+#include <algorithm>
+
 namespace supervisorring::handoff {
 
 namespace {
@@ -11,15 +13,30 @@ Instance read_instance(const Term& step) {
   return {step[1], step[2], step[3].is_atom("true")};
 }
 
+Term history_term(History history) {
+  return history ? integer(*history / std::chrono::milliseconds(1)) : Term();
+}
+
+History read_history(const Term& term) {
+  constexpr std::chrono::milliseconds kCentury = std::chrono::years(100);
+  if (term.is_nil()) return std::nullopt;
+  return std::clamp(std::chrono::milliseconds(term.to_int64()), {}, kCentury);
+}
+
 // The intent `shadow` never travels.
 struct StepWriter {
+  Grammar grammar;
+
   Term operator()(const Offer& offer) const {
     return tuple(atom("offer"), offer.spec,
                  offer.holder.is_pid() ? offer.holder : atom(kIntents[offer.intent == Intent::ask]),
                  Term::boolean(offer.native));
   }
   Term operator()(const Commit& commit) const {
-    return tuple(atom("commit"), commit.candidate, commit.state, commit.lineage, commit.claim);
+    if (grammar == Grammar::last_release)
+      return tuple(atom("commit"), commit.candidate, commit.state, commit.lineage, commit.claim);
+    return tuple(atom("commit"), commit.candidate, commit.state, commit.lineage, commit.claim,
+                 history_term(commit.history), Term::boolean(commit.outranks));
   }
   Term operator()(const Open&) const { return atom("open"); }
   Term operator()(const Abort&) const { return atom("abort"); }
@@ -31,7 +48,10 @@ struct StepWriter {
   }
   Term operator()(const Running& step) const {
     const Instance& it = step.instance;
-    return tuple(atom("running"), it.pid, it.access, Term::boolean(it.native), step.lineage);
+    if (grammar == Grammar::last_release)
+      return tuple(atom("running"), it.pid, it.access, Term::boolean(it.native), step.lineage);
+    return tuple(atom("running"), it.pid, it.access, Term::boolean(it.native), step.lineage,
+                 history_term(step.history));
   }
   Term operator()(const Refused& step) const { return tuple(atom("refused"), step.why); }
   Term operator()(const Taken& step) const {
@@ -39,18 +59,29 @@ struct StepWriter {
   }
 };
 
+Commit read_commit(const Term& step) {
+  if (!step[2].is_nil() && !step[2].is_tuple(1)) throw BadTerm("expected a step of a handoff");
+  Commit commit{step[1], step[2], step[3], step[4]};
+  if (step.is_tuple(7)) {
+    commit.history = read_history(step[5]);
+    commit.outranks = step[6].is_atom("true");
+  }
+  return commit;
+}
+
 Step read_step(const Term& step) {
   if (step.is_tagged("offer", 4))
     return Offer{step[1], step[2].is_atom("ask") ? Intent::ask : Intent::start,
                  step[3].is_atom("true"), step[2].is_pid() ? step[2] : Term()};
-  if (step.is_tagged("commit", 5) && (step[2].is_nil() || step[2].is_tuple(1)))
-    return Commit{step[1], step[2], step[3], step[4]};
+  if (step.is_tagged("commit", 5) || step.is_tagged("commit", 7)) return read_commit(step);
   if (step.is_atom("open")) return Open{};
   if (step.is_atom("abort")) return Abort{};
   if (step.is_atom("vacant")) return Vacant{};
   if (step.is_tagged("started", 4)) return Started{read_instance(step)};
   if (step.is_tagged("held", 4)) return Started{read_instance(step), true};
   if (step.is_tagged("running", 5)) return Running{read_instance(step), step[4]};
+  if (step.is_tagged("running", 6))
+    return Running{read_instance(step), step[4], read_history(step[5])};
   if (step.is_tagged("refused", 2)) return Refused{step[1]};
   if (step.is_tagged("taken", 2)) return Taken{step[1].is_atom("true")};
   throw BadTerm("expected a step of a handoff");
@@ -58,9 +89,9 @@ Step read_step(const Term& step) {
 
 }  // namespace
 
-Term to_term(const Message& message) {
+Term to_term(const Message& message, Grammar grammar) {
   return tuple(message.id, integer(static_cast<std::int64_t>(message.number)),
-               std::visit(StepWriter{}, message.step));
+               std::visit(StepWriter{grammar}, message.step));
 }
 
 Message read_message(const Term& term) {

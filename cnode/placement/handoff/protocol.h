@@ -35,6 +35,10 @@ struct Instance {
   bool native = false;  // a C++ child
 };
 
+// For how long an instance has run, together with those that have handed it their state. A member
+// of release 0.7 does not say.
+using History = std::optional<Duration>;
+
 // ---- messages --------------------------------------------------------------------------------
 
 enum class Intent : std::uint8_t {
@@ -56,6 +60,9 @@ struct Commit {
   Term lineage;     // the saved states that the transferred state includes
                     // (storage/interface/saved_states.h)
   Term claim = {};  // as SavedStates::offer_claim() gives it
+  History history = {};
+  // In a merge: unless a conflict function takes the state, the target's instance has to give way.
+  bool outranks = false;
 };
 struct Open {};
 struct Abort {};
@@ -71,6 +78,7 @@ struct Started {
 struct Running {
   Instance instance;
   Term lineage = {};  // of that instance
+  History history = {};
 };
 // The reason for refusing a static child that the target's code lacks.
 inline constexpr const char* kNotDefined = "not_defined";
@@ -89,7 +97,9 @@ struct Message {
   Step step;
 };
 
-Term to_term(const Message&);
+// Release 0.7 refuses the steps that have further fields.
+enum class Grammar : bool { last_release, current };
+Term to_term(const Message&, Grammar = Grammar::current);
 Message read_message(const Term&);  // throws BadTerm
 
 // ---- commands --------------------------------------------------------------------------------
@@ -102,12 +112,15 @@ struct Pause {
   Term pid;
   bool suspend;  // the instance is not to handle any other message either
 };
+// In a merge, the instance with the longer history.
+enum class Longer : std::uint8_t { unknown, from, to };
 // Carries the state from `from` to `to`, and then suspends the paused one of them.
 struct Transfer {
   Term spec;
   Instance from, to;
   Callback callback;
   bool from_shadow = false;  // `to` is the paused instance
+  Longer longer = Longer::unknown;
 };
 // Terminates the paused instance, and goes on holding its requests.
 struct Stop {
@@ -130,10 +143,13 @@ struct Start {
 struct Adopt {
   Term state, lineage;
   Term claim = {};
+  History history = {};
 };
 // Merges the state of a duplicate into the paused instance.
 struct Absorb {
   Term pid, state, lineage;
+  History history = {};
+  bool outranks = false;  // as in Commit. The instance then absorbs nothing without its conflict().
 };
 // Kills the candidate. It is not answered.
 struct Discard {};
@@ -172,6 +188,7 @@ struct Done {
   bool idle = false;                   // Pause: Passivate may succeed. Passivate: it has
   bool owes_replies = false;           // Pause: it is a server with deferred replies open
   bool is_held = false;                // Start: as in Started
+  History history = {};                // Pause
 };
 
 // ---- effects ---------------------------------------------------------------------------------

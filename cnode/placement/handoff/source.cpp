@@ -61,7 +61,7 @@ void Source::advance(Handoff& handoff, Instant now) {
     return command(handoff, Phase::stopping, Stop{plan.instance});
   }
   if (!handoff.there) return offer(handoff, intent, now);
-  if (handoff.stopped) return await_commit(handoff);
+  if (handoff.stopped) return await_commit(handoff, now);
   transfer(handoff, now);
 }
 
@@ -178,10 +178,27 @@ void Source::transfer(Handoff& handoff, Instant now) {
   // target.
   const bool is_included = standing == Standing::latest && !saved_->has_branches(plan.id);
   handoff.yields = plan.purpose == Purpose::merge && (is_included || standing == Standing::stale);
-  if (handoff.yields) return await_commit(handoff);
+  if (handoff.yields) return await_commit(handoff, now);
   const Callback callback = plan.purpose == Purpose::merge ? Callback::conflict : Callback::migrate;
+  Longer longer = Longer::unknown;
+  if (knows_histories(handoff))
+    longer = handoff.since < handoff.since_there ? Longer::from : Longer::to;
   command(handoff, Phase::transferring,
-          Transfer{plan.spec, plan.instance, *handoff.there, callback});
+          Transfer{plan.spec, plan.instance, *handoff.there, callback, false, longer});
+}
+
+// The time for which a server has been active says nothing about its state.
+bool Source::knows_histories(const Handoff& handoff) {
+  return handoff.plan.purpose == Purpose::merge && !handoff.plan.on_demand && handoff.since &&
+         handoff.since_there;
+}
+
+// The target gives way only to a state that a move can bring there.
+bool Source::outranks(const Handoff& handoff) const {
+  if (!knows_histories(handoff) || handoff.yields || handoff.callback != Callback::none ||
+      handoff.since >= handoff.since_there)
+    return false;
+  return (!handoff.state.is_nil() && handoff.there->native) || saved_->has_state(handoff.plan.id);
 }
 
 void Source::transferred(Handoff& handoff, const Done& done, Instant now) {
@@ -208,10 +225,12 @@ void Source::transferred(Handoff& handoff, const Done& done, Instant now) {
       saved_since && done.callback == Callback::none && plan.purpose == Purpose::move;
   if (done.disturbed || lacks_checkpoint)
     effects_.emplace_back(Dropped{plan.id, "it was called by its pid while its state was read"});
-  await_commit(handoff);
+  await_commit(handoff, now);
 }
 
-void Source::await_commit(Handoff& handoff) {
+void Source::await_commit(Handoff& handoff, Instant now) {
+  if (handoff.since) handoff.history = now - *handoff.since;
+  handoff.outranks = outranks(handoff);
   handoff.phase = Phase::ready;
   handoff.deadline.reset();
   ready_.push_back(handoff.plan.id);
@@ -248,7 +267,8 @@ void Source::send_commit(const Handoff& handoff) {
   const bool merges = plan.purpose == Purpose::merge;
   const bool carried = handoff.callback != Callback::none || !handoff.state.is_nil();
   send(handoff, Commit{merges ? Term() : handoff.there->pid, handoff.state,
-                       merges || carried ? saved_->lineage(plan.id) : Term(), handoff.claim});
+                       merges || carried ? saved_->lineage(plan.id) : Term(), handoff.claim,
+                       handoff.history, handoff.outranks});
 }
 
 void Source::leave_commit(Handoff& handoff) {
@@ -320,6 +340,7 @@ void Source::handle_running(Handoff& handoff, const Running& running, Instant no
   handoff.plan.purpose = Purpose::merge;
   handoff.there = running.instance;
   handoff.lineage_there = running.lineage;
+  if (running.history) handoff.since_there = now - *running.history;
   advance(handoff, now);
 }
 
@@ -395,6 +416,7 @@ void Source::done(const Ticket& ticket, const Done& done, Instant now) {
   if (handoff.phase == Phase::pausing) {
     handoff.plan.instance = done.instance;
     handoff.owes_replies = done.owes_replies;
+    if (done.history) handoff.since = now - *done.history;
     if (done.owes_replies && may_await_replies(handoff, now)) return await_replies(handoff, now);
   } else if (handoff.phase == Phase::stopping) {
     handoff.state = done.state;

@@ -10,6 +10,9 @@
 // target runs the child already, the handoff becomes a merge. The target may be this member, which
 // replaces an instance by a fresh one.
 //
+// In a merge that no conflict function settles, the state with the longer history survives. If that
+// is the source's and migrate does not carry it, the target's instance gives way to a later move.
+//
 // A C++ instance may be offered before its pause even under pause_first, so that it serves during a
 // slow setup. That candidate is kept only if it is held, since it then reads no checkpoint.
 //
@@ -183,7 +186,11 @@ class Source {
     bool interrupted = false;         // while it was stopping or passivating
     std::optional<Instance> there = {};
     Term lineage_there = {};  // in a merge
-    Revision revision = {};   // of the saved state, when the candidate was asked for
+    // The histories of both instances began then. That of this one is known from its pause on.
+    std::optional<Instant> since = {}, since_there = {};
+    History history = {};    // as the commit gives it
+    bool outranks = false;   // likewise
+    Revision revision = {};  // of the saved state, when the candidate was asked for
     int transfers = 0;
     Callback callback = Callback::none;
     bool yields = false;  // in a merge: the target's saved state includes this one's
@@ -210,7 +217,9 @@ class Source {
   void repeat_offers(Instant now);
   void offer_anew(Handoff&, Instant now);
   void transfer(Handoff&, Instant now);
-  void await_commit(Handoff&);
+  static bool knows_histories(const Handoff&);
+  bool outranks(const Handoff&) const;
+  void await_commit(Handoff&, Instant now);
   void commit_ready();
   void send_commit(const Handoff&);
   void leave_commit(Handoff&);

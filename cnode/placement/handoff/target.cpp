@@ -70,9 +70,13 @@ void Target::commit(const Term& node, const Message& message, const Term& object
   if (handoff->phase != Phase::prepared) return;
   if (!objection.is_nil()) return abort(message.id, objection);
   handoff->phase = Phase::adopting;
+  handoff->is_outranked = handoff->merges && commit.outranks;
   if (handoff->merges)
-    command(message.id, *handoff, Absorb{handoff->pid, commit.state, commit.lineage});
-  else command(message.id, *handoff, Adopt{commit.state, commit.lineage, commit.claim});
+    command(message.id, *handoff,
+            Absorb{handoff->pid, commit.state, commit.lineage, commit.history, commit.outranks});
+  else
+    command(message.id, *handoff,
+            Adopt{commit.state, commit.lineage, commit.claim, commit.history});
 }
 
 void Target::done(const Ticket& ticket, const Done& done) {
@@ -85,9 +89,11 @@ void Target::done(const Ticket& ticket, const Done& done) {
     handoff.phase = Phase::prepared;
     handoff.pid = done.instance.pid;
     return send(handoff.source, ticket.id, ticket.number,
-                handoff.merges ? Step(Running{done.instance, saved_->lineage(ticket.id)})
-                               : Step(Started{done.instance, done.is_held}));
+                handoff.merges
+                    ? Step(Running{done.instance, saved_->lineage(ticket.id), done.history})
+                    : Step(Started{done.instance, done.is_held}));
   }
+  if (handoff.is_outranked && done.callback != Callback::conflict) return give_way(ticket.id);
   handoff.phase = Phase::opening;
   taken_.emplace_back(ticket.number, Taken{done.callback == Callback::conflict});
   if (taken_.size() > kMaxRemembered) taken_.pop_front();
@@ -110,6 +116,13 @@ void Target::abort(Term id, const Term& why) {
   if (!why.is_nil()) send(handoff.source, id, handoff.number, Refused{why});
   command(id, handoff, handoff.merges ? Verb(Resume{handoff.pid}) : Verb(Discard{}));
   arrivals_.push_back({std::move(id), handoff.source, false});
+}
+
+void Target::give_way(const Term& id) {
+  const Handoff& handoff = handoffs_.at(id);
+  send(handoff.source, id, handoff.number, Refused{atom("gives_way")});
+  arrivals_.push_back({id, handoff.source, false, true});
+  handoffs_.erase(arrivals_.back().id);
 }
 
 void Target::interrupted(const Term& node) {

@@ -34,6 +34,7 @@ class Target {
   struct Arrival {
     Term id, source;
     bool arrived;
+    bool gives_way = false;  // The instance here has lost a merge. It is paused, and has to end.
   };
 
   explicit Target(Effects& effects) : effects_(effects) {}
@@ -86,12 +87,14 @@ class Target {
     bool merges;
     Phase phase = Phase::preparing;
     Term pid = {};
-    bool may_open = false;  // Open has come while the child was being adopted
+    bool may_open = false;      // Open has come while the child was being adopted
+    bool is_outranked = false;  // as the commit says
   };
 
   Handoff* find(const Term& node, const Term& id, Number);
   void open(const Term& id, Handoff&);
   void abort(Term id, const Term& why);
+  void give_way(const Term& id);
   void command(const Term& id, const Handoff&, Verb);
   void send(const Term& node, const Term& id, Number, Step);
 

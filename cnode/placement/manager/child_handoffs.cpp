@@ -369,17 +369,20 @@ void ChildHandoffs::admit(const handoff::Target::Offered& offered) {
   const auto view = local()->find(id);
   if (activity(id) != ChildActivity::idle) return in_.refuse(offered, atom("busy"));
 
-  if (view && view->state == Supervisor::ChildState::running && !parts_.saved->arbitrates()) {
-    parts_.effects.report(SupReport::Level::notice, id,
-                          " ran twice: " + to_text(view->pid) + " here stays, the instance on " +
-                              to_text(offered.source) + " is stopped");
-    return in_.merge(offered, view->pid);
-  }
+  if (view && view->state == Supervisor::ChildState::running && !parts_.saved->arbitrates())
+    return admit_merge(offered, view->pid);
   if (view && view->state != Supervisor::ChildState::down) return in_.refuse(offered, atom("busy"));
 
   if (view) parts_.effects.add(MgrDelete{id});
   if (offered.offer.intent != handoff::Intent::ask) parts_.holders.asks().erase(id);
   in_.accept(offered);
+}
+
+void ChildHandoffs::admit_merge(const handoff::Target::Offered& offered, const Term& pid) {
+  parts_.effects.report(SupReport::Level::notice, offered.id,
+                        " ran twice: " + to_text(pid) + " here is merged with the instance on " +
+                            to_text(offered.source));
+  in_.merge(offered, pid);
 }
 
 Term ChildHandoffs::objection_to_commit(const Term& source, const Term& id) {
@@ -393,6 +396,13 @@ Term ChildHandoffs::objection_to_commit(const Term& source, const Term& id) {
 }
 
 void ChildHandoffs::conclude(const handoff::Target::Arrival& arrival) {
+  if (arrival.gives_way) {
+    const std::string cause = "it also ran on " + to_text(arrival.source, 100) +
+                              ", and no conflict function merged both states";
+    parts_.effects.add(handoff::Dropped{arrival.id, cause, parts_.saved->lineage(arrival.id)});
+    return parts_.endings.depose_paused(arrival.id);
+  }
+
   schedule_.review(arrival.id);
   if (!arrival.arrived) return;
 

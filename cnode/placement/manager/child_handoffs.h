@@ -100,6 +100,7 @@ class ChildHandoffs {
   // Returns nullopt for a static child that this member does not know.
   std::optional<Term> spec_for(const handoff::Target::Offered&) const;
   void admit(const handoff::Target::Offered&);
+  void admit_merge(const handoff::Target::Offered&, const Term& pid);
   Term objection_to_commit(const Term& source, const Term& id);
   void conclude(const handoff::Target::Arrival&);
 

@@ -1,5 +1,7 @@
 #include "supervision/processes/instances.h"
 
+#include <algorithm>
+
 #include "otp/term/failure_summary.h"
 #include "otp/term/reason_text.h"
 #include "supervision/processes/local_sup.h"
@@ -10,6 +12,15 @@ namespace {
 
 using handoff::Callback;
 using ReleaseKind = child_event::Release::Kind;
+
+// Returns the function of supervisorring_transfer that settles the merge, or null if the
+// supervisor's own is called. Two C++ instances have their conflict(), for which migrate must not
+// stand in.
+const char* merge_function(const handoff::Transfer& transfer) {
+  if (transfer.longer == handoff::Longer::to) return "conflict_or_keep";
+  const bool are_native = transfer.from.native && transfer.to.native;
+  return transfer.longer == handoff::Longer::from && !are_native ? "conflict_or_migrate" : nullptr;
+}
 
 const char* name_of(Callback callback) {
   return callback == Callback::conflict ? "conflict" : "migrate";
@@ -71,6 +82,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
 // The BEAM says whether a module owes replies. A C++ server is asked once it has handled its queue.
 void Instances::paused(ProcessContext& context, const Ticket& ticket, handoff::Done done) {
   const auto view = sup_.local->find(ticket.id);
+  if (view) done.history = context.time().now - view->history_since;
   if (!done.instance.native || ticket.side != handoff::Side::source || !view ||
       !view->spec.is_on_demand())
     return report(context, ticket, std::move(done));
@@ -119,7 +131,8 @@ void Instances::run(ProcessContext& context, const Ticket& ticket,
   }
   if (paused_.erase(from.pid) > 0) resume_native(context, native_, from.pid);
   if (from.native) expect_transfer(context, native_, from.pid);
-  const Term call = tuple(sup_.module, atom(name_of(transfer.callback)),
+  const char* const merge = merge_function(transfer);
+  const Term call = tuple(sup_.module, atom(merge != nullptr ? merge : name_of(transfer.callback)),
                           list({child_for_callback(transfer.spec), from.access, to.access}));
   instruct(ticket, tuple(atom("transfer"), call, transfer.from_shadow ? to.pid : from.pid,
                          in_milliseconds(settings_.migrate_timeout())));
@@ -148,13 +161,16 @@ void Instances::call_on_target(ProcessContext& context, const Ticket& ticket,
 
   if (!module.is_atom()) return seal_without_callback(context, ticket, transfer);
   const char* const function = name_of(callback);
+  std::vector<Term> arguments{child_for_callback(defined ? to_tuple(*defined) : transfer.spec),
+                              transfer.from.access, transfer.to.access};
+  const char* const merge = merge_function(transfer);
+  if (merge != nullptr) arguments.insert(arguments.begin(), module);
   context.erpc(
-      node, module, atom(function),
-      {child_for_callback(defined ? to_tuple(*defined) : transfer.spec), transfer.from.access,
-       transfer.to.access},
-      settings_.migrate_timeout(), [=, this](ProcessContext& own, const CallResult& answer) {
+      node, merge != nullptr ? atom("supervisorring_transfer") : module,
+      atom(merge != nullptr ? merge : function), std::move(arguments), settings_.migrate_timeout(),
+      [=, this](ProcessContext& own, const CallResult& answer) {
         const bool undefined = !answer.ok && is_undefined(answer.value, module, function);
-        if (undefined && callback == Callback::conflict)
+        if (undefined && callback == Callback::conflict && merge == nullptr)
           return call_on_target(own, ticket, transfer, Callback::migrate);
         if (!answer.ok && !undefined)
           return fail(own, ticket,
@@ -261,20 +277,30 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
 void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff::Absorb& absorb) {
   if (sup_.local->id_of(absorb.pid) != ticket.id)
     return fail(context, ticket, "it does not run any more");
-  if (absorb.state.is_nil() || !is_native(ticket.id)) {
-    store_.absorb(key_of(ticket), absorb.lineage);
-    return report(context, ticket, {.callback = Callback::conflict});
-  }
-  const auto merged = [this, ticket, lineage = absorb.lineage](ProcessContext& own,
-                                                               const Result<Term>& answer) {
+  if (absorb.state.is_nil() || !is_native(ticket.id))
+    return absorbed(context, ticket, absorb, absorb.outranks ? Callback::none : Callback::conflict);
+  const auto merged = [this, ticket, absorb](ProcessContext& own, const Result<Term>& answer) {
     if (!answer) return fail(own, ticket, answer.error());
-    store_.absorb(key_of(ticket), lineage);
-    report(own, ticket,
-           {.callback = answer->is_atom("true") ? Callback::conflict : Callback::none});
+    absorbed(own, ticket, absorb, answer->is_atom("true") ? Callback::conflict : Callback::none);
   };
   when_paused(context, absorb.pid, [this, absorb, merged](ProcessContext& own) {
     conflict_native(own, native_, absorb.pid, absorb.state[0], settings_.migrate_timeout(), merged);
   });
+}
+
+void Instances::absorbed(ProcessContext& context, const Ticket& ticket,
+                         const handoff::Absorb& absorb, Callback ran) {
+  if (absorb.outranks && ran == Callback::none) {
+    // The instance gives way, so nothing resumes it.
+    paused_.erase(absorb.pid);
+    return report(context, ticket, {});
+  }
+
+  store_.absorb(key_of(ticket), absorb.lineage);
+  if (const auto view = sup_.local->find(ticket.id); view && absorb.history)
+    sup_.local->set_history(ticket.id,
+                            std::min(view->history_since, context.time().now - *absorb.history));
+  report(context, ticket, {.callback = ran});
 }
 
 // ---- the BEAM --------------------------------------------------------------------------------
@@ -520,6 +546,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
   // A BEAM process cannot load the state of a C++ child, and has only the checkpoint that it read.
   next->lineage = adopt.state.is_tuple(1) && !next->native ? Term() : adopt.lineage;
   next->claim = adopt.claim;
+  next->history_since = context.time().now - adopt.history.value_or(Duration::zero());
   const auto take_over = [this, ticket,
                           verb = tuple(atom("adopt"), next->pid,
                                        Term::unsigned_integer(next->place))](ProcessContext& own) {
@@ -553,6 +580,7 @@ void Instances::adopted(ProcessContext& context, const Ticket& ticket) {
     return fail(context, ticket, "another instance has been started here");
   forget_candidate(ticket.id);
   sup_.local->adopt(next.spec, next.pid, next.place);
+  sup_.local->set_history(ticket.id, next.history_since);
   store_.adopt(context, key_of(ticket), next.lineage, next.claim);
   for (const ProcessWork& work : next.when_adopted) work(context);
   report(context, ticket, {});

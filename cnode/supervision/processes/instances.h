@@ -71,6 +71,7 @@ class Instances {
     Term pid = {};
     std::uint64_t place = 0;  // in the table, from its commit on
     Term lineage = {}, claim = {};
+    Instant history_since = {};
     std::vector<ProcessWork> when_adopted = {};
   };
 
@@ -85,6 +86,7 @@ class Instances {
   void when_paused(ProcessContext&, const Term& pid, ProcessWork then);
   void halt(ProcessContext&, const Ticket&, const Term& pid);
   void transferred_on_beam(ProcessContext&, const Ticket&, handoff::Done);
+  void absorbed(ProcessContext&, const Ticket&, const handoff::Absorb&, handoff::Callback);
   void call_on_target(ProcessContext&, const Ticket&, const handoff::Transfer&, handoff::Callback);
   void seal_without_callback(ProcessContext&, const Ticket&, const handoff::Transfer&);
   void seal(ProcessContext&, const Ticket&, const Term& pid, NativeSeal, handoff::Done);

@@ -113,8 +113,10 @@ answer(Member, Caller) ->
         receive {answer, Answer} -> Answer after 40000 -> error(no_answer) end
     end).
 
+%% find/2 names the holder of a child whose handoff fails.
 owners(Member) ->
-    in(Member, fun() -> lists:sort([{Id, supervisorring:find(?SUP, Id)} || Id <- ?IDS]) end).
+    Owner = fun(Id) -> map_get(owner, supervisorring:explain(?SUP, Id)) end,
+    in(Member, fun() -> lists:sort([{Id, Owner(Id)} || Id <- ?IDS]) end).
 
 moving_to(Asked, #{node := Target}) ->
     Moving = [Id || {Id, Owner} <- owners(Asked), Owner =:= Target],

@@ -42,6 +42,7 @@ class HandoffPair {
     Term pid, candidate;
     Term state;  // of the instance
     bool paused = false, alive = true;
+    History history;
   };
 
   HandoffPair() {
@@ -117,9 +118,10 @@ class HandoffPair {
   bool idle = true;          // Passivate succeeds
   bool owes_replies = false;
   bool start_hangs = false;
-  int disturbed = 0;        // so many transfers are
-  std::string failing;      // this command fails, at every attempt
-  bool falls_back = false;  // migrate runs in place of conflict
+  int disturbed = 0;                // so many transfers are
+  std::string failing;              // this command fails, at every attempt
+  bool falls_back = false;          // migrate runs in place of conflict
+  Longer longer = Longer::unknown;  // in the last transfer
   Term objection, last_lineage, dropped_lineage;
   std::optional<Term> record;
   std::vector<std::string> dropped;
@@ -170,8 +172,10 @@ class HandoffPair {
 
   std::optional<Done> run(Member& m, const Pause& pause) {
     m.paused = true;
-    return Done{
-        .instance = {pause.pid, pause.pid, native}, .idle = true, .owes_replies = owes_replies};
+    return Done{.instance = {pause.pid, pause.pid, native},
+                .idle = true,
+                .owes_replies = owes_replies,
+                .history = m.history};
   }
   std::optional<Done> run(Member&, const AwaitReplies&) { return Done{}; }
   std::optional<Done> run(Member& m, const Passivate&) {
@@ -180,6 +184,7 @@ class HandoffPair {
   }
   std::optional<Done> run(Member& m, const Transfer& transfer) {
     EXPECT_TRUE(m.paused) << "the state is read while the instance serves requests";
+    longer = transfer.longer;
     if (native) return Done{.state = tuple(m.state)};
     if (has_callback && !transfer.from_shadow) migrated_ = m.state;
     if (falls_back) return Done{.callback = Callback::migrate};

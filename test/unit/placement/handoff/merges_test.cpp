@@ -56,6 +56,35 @@ TEST(HandoffMerges, WithoutAConflictFunctionReportTheLoss) {
   }
 }
 
+TEST(HandoffMerges, TellTheTransferWhichHistoryIsLonger) {
+  const std::pair<History, Longer> cases[] = {
+      {seconds(5), Longer::from}, {seconds(50), Longer::to}, {std::nullopt, Longer::unknown}};
+  for (const auto& [of_target, longer] : cases) {
+    HandoffPair pair;
+    pair.run_at(pair.b, 30);
+    pair.a.history = seconds(20);
+    pair.b.history = of_target;
+    pair.begin();
+    pair.run();
+    EXPECT_EQ(pair.longer, longer);
+  }
+}
+
+TEST(HandoffMerges, WithoutAConflictFunctionTheShorterHistoryGivesWay) {
+  HandoffPair pair;
+  pair.has_callback = false;
+  pair.run_at(pair.b, 30);
+  pair.a.history = seconds(20);
+  pair.b.history = seconds(5);
+  pair.begin();
+  pair.run();
+
+  EXPECT_EQ(pair.where(), "a=7 b=30 paused");
+  const auto arrivals = pair.b.target.take_arrivals();
+  ASSERT_EQ(arrivals.size(), 1u);
+  EXPECT_TRUE(arrivals[0].gives_way);
+}
+
 TEST(HandoffMerges, WithoutAConflictFunctionDiscardTheCheckpointOfTheStateThatIsLost) {
   for (const bool falls_back : {false, true}) {
     HandoffPair pair;

@@ -189,6 +189,7 @@ struct Done {
   bool owes_replies = false;           // Pause: it is a server with deferred replies open
   bool is_held = false;                // Start: as in Started
   History history = {};                // Pause
+  bool leaves_state = false;  // Transfer: nothing carries the state, although there is a migrate
 };
 
 // ---- effects ---------------------------------------------------------------------------------

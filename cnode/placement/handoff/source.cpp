@@ -205,6 +205,7 @@ void Source::transferred(Handoff& handoff, const Done& done, Instant now) {
   const Plan& plan = handoff.plan;
   handoff.callback = done.callback;
   handoff.state = done.state;
+  handoff.leaves_state = done.leaves_state;
   if (plan.purpose == Purpose::replay) {
     if (saved_->standing(plan.id) == Standing::stale)
       return fail(handoff, "its own saved state has been replaced", true, now);
@@ -380,6 +381,9 @@ void Source::handle_taken(Handoff& handoff, const Taken& taken) {
 // itself reports a C++ state that it cannot load.
 void Source::report_state_left_behind(const Handoff& handoff) {
   const Plan& plan = handoff.plan;
+  if (handoff.leaves_state)
+    effects_.emplace_back(
+        Dropped{plan.id, "migrate does not run between C nodes, and its class has no save_state"});
   if (plan.instance.native == handoff.there->native || handoff.callback != Callback::none ||
       plan.on_demand)
     return;

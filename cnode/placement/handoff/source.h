@@ -188,9 +188,10 @@ class Source {
     Term lineage_there = {};  // in a merge
     // The histories of both instances began then. That of this one is known from its pause on.
     std::optional<Instant> since = {}, since_there = {};
-    History history = {};    // as the commit gives it
-    bool outranks = false;   // likewise
-    Revision revision = {};  // of the saved state, when the candidate was asked for
+    History history = {};       // as the commit gives it
+    bool outranks = false;      // likewise
+    bool leaves_state = false;  // as of its last transfer
+    Revision revision = {};     // of the saved state, when the candidate was asked for
     int transfers = 0;
     Callback callback = Callback::none;
     bool yields = false;  // in a merge: the target's saved state includes this one's

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/gossip/membership.h"
 #include "otp/term/failure_summary.h"
 #include "otp/term/reason_text.h"
 #include "supervision/processes/local_sup.h"
@@ -125,7 +126,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket,
   if (settings_.host->kind() == MemberKind::native) {
     const PeerInfo* const peer = peers_.find(to.pid.node());
     if (to.native && !(peer && peer->is_beam()))
-      return seal(context, ticket, from.pid, NativeSeal::with_state, {});
+      return transfer_between_c_nodes(context, ticket, transfer);
     unseal_native(context, native_, from.pid);
     return call_on_target(context, ticket, transfer, transfer.callback);
   }
@@ -136,6 +137,43 @@ void Instances::run(ProcessContext& context, const Ticket& ticket,
                           list({child_for_callback(transfer.spec), from.access, to.access}));
   instruct(ticket, tuple(atom("transfer"), call, transfer.from_shadow ? to.pid : from.pid,
                          in_milliseconds(settings_.migrate_timeout())));
+}
+
+void Instances::transfer_between_c_nodes(ProcessContext& context, const Ticket& ticket,
+                                         const handoff::Transfer& transfer) {
+  const auto sealed = [=, this](ProcessContext& own, const Result<Term>& state) {
+    if (!state) return fail(own, ticket, "its state could not be taken: " + state.error());
+    const auto view = sup_.local->find(ticket.id);
+    if (!state->is_nil() || !view || view->spec.is_on_demand() || sup_.saved->has_state(ticket.id))
+      return report(own, ticket, {.state = *state});
+
+    ask_for_migrate(own, view->spec, [this, ticket](ProcessContext& in, bool exists) {
+      report(in, ticket, {.leaves_state = exists});
+    });
+  };
+  seal_native(context, native_, transfer.from.pid, NativeSeal::with_state,
+              settings_.migrate_timeout(), sealed);
+}
+
+// Only a BEAM knows. A migrate function shows that the child has a state that should move with it.
+void Instances::ask_for_migrate(ProcessContext& context, const ChildSpec& spec,
+                                const std::function<void(ProcessContext&, bool exists)>& then) {
+  const Term question = tuple(sup_.module, spec.modules);
+  if (const auto known = has_migrate_.find(question); known != has_migrate_.end())
+    return then(context, known->second);
+  const auto beam = std::ranges::find_if(peers_.connected, [this](const auto& each) {
+    return each.second.is_beam() && each.second.hello->runs(sup_.name) &&
+           peers_.ring.is_up(each.first);
+  });
+  if (beam == peers_.connected.end() || !sup_.module.is_atom()) return then(context, false);
+
+  context.erpc(beam->first, atom("supervisorring_transfer"), atom("may_migrate"),
+               {sup_.module, spec.modules}, kAskTimeout,
+               [this, question, then](ProcessContext& own, const CallResult& answer) {
+                 const bool exists = answer.ok && answer.value.is_atom("true");
+                 if (answer.ok) has_migrate_.emplace(question, exists);
+                 then(own, exists);
+               });
 }
 
 // Where a BEAM takes part, a C++ child's state goes by the supervisor's function. Without one it

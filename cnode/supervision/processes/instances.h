@@ -86,6 +86,9 @@ class Instances {
   void when_paused(ProcessContext&, const Term& pid, ProcessWork then);
   void halt(ProcessContext&, const Ticket&, const Term& pid);
   void transferred_on_beam(ProcessContext&, const Ticket&, handoff::Done);
+  void transfer_between_c_nodes(ProcessContext&, const Ticket&, const handoff::Transfer&);
+  void ask_for_migrate(ProcessContext&, const ChildSpec&,
+                       const std::function<void(ProcessContext&, bool exists)>& then);
   void absorbed(ProcessContext&, const Ticket&, const handoff::Absorb&, handoff::Callback);
   void call_on_target(ProcessContext&, const Ticket&, const handoff::Transfer&, handoff::Callback);
   void seal_without_callback(ProcessContext&, const Ticket&, const handoff::Transfer&);
@@ -133,6 +136,7 @@ class Instances {
   // The BEAM instances that are stopped first, by pid, unless they are killed on purpose.
   std::unordered_map<Term, ChildKey> terminating_;
   std::unordered_set<Term> paused_;  // the pids of the C++ instances that hold their messages
+  std::unordered_map<Term, bool> has_migrate_;  // by {SupervisorModule, ChildModules}
   std::size_t passing_on_ = 0;
 };
 

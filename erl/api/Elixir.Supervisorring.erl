@@ -82,8 +82,9 @@ start_link(Options) -> supervisorring_plain:start_link(Options).
 start_link(Module, Arg, [{name, Name}]) when is_atom(Name) ->
     supervisorring:start_link({local, Name}, Module, Arg).
 
-%% @doc Returns the member that owns the id, whether or not such a child exists. Exits with
-%% `{{:no_member_up, members}, _}' if no eligible member is up.
+%% @doc Returns the member that owns the id, whether or not such a child exists. If the owner cannot
+%% take the child, it returns the member that runs it. Exits with `{{:no_member_up, members}, _}' if
+%% no eligible member is up.
 %% ```
 %% Supervisorring.find(Counters, 42) == node()  # => true
 %% '''

@@ -144,8 +144,9 @@ start_link({local, Sup}, Module, Args) when is_atom(Sup), is_atom(Module) ->
     Start = fun() -> supervisorring_global:start_link(Sup, Module, Args) end,
     supervisorring_app:start_supervisor(Start).
 
-%% @doc Returns the member that owns the id, whether or not such a child exists. Exits with
-%% `{{no_member_up, Members}, _}' if no eligible member is up.
+%% @doc Returns the member that owns the id, whether or not such a child exists. If the owner cannot
+%% take the child, it returns the member that runs it. Exits with `{{no_member_up, Members}, _}' if
+%% no eligible member is up.
 -spec find(sup(), id()) -> node().
 find(Sup, Id) -> supervisorring_lookup:find(Sup, Id).
 

@@ -2,7 +2,7 @@
 %% so a caller on a member has them without a request to the port program.
 -module(supervisorring_routing).
 
--export([has_gate/1, pin/2, has_cordon/0, handoff_phase/2]).
+-export([has_gate/1, pin/2, has_cordon/0, is_bypassed/2, handoff_phase/2]).
 
 %% Returns `unknown' for a legacy member, and for one that has not announced itself yet.
 -spec has_gate(node()) -> boolean() | unknown.
@@ -16,6 +16,11 @@ pin(Sup, Id) -> supervisorring_recovery:get({pinned, Sup, Id}, none).
 %% Returns whether any member is cordoned.
 -spec has_cordon() -> boolean().
 has_cordon() -> supervisorring_recovery:get(cordoned, false).
+
+%% Returns whether some of the owner's children run on other members, because it cannot take them.
+-spec is_bypassed(supervisorring:sup(), Owner :: node()) -> boolean().
+is_bypassed(Sup, Owner) ->
+    lists:member(Owner, maps:get(Sup, supervisorring_recovery:get(bypassed, #{}), [])).
 
 %% A child of this member is `stopping' while it is terminated ahead of its new instance, and
 %% `committing' until the target has answered the commit.

@@ -15,6 +15,8 @@
 -spec report_before(supervisorring:sup(), Request :: term()) -> ok.
 report_before(Sup, {routed, _Hops, Request}) ->
     report_before(Sup, Request);
+report_before(Sup, {fall_back, Request, _Owner, _View, _Reason}) ->
+    report_before(Sup, Request);
 report_before(Sup, which_children) ->
     lists:foreach(fun report/1, supervisorring_children:dead(Sup));
 report_before(Sup, {Tag, Spec})

@@ -5,8 +5,15 @@
 -export([find/2, find/3, whereis/2, whereis_name/1]).
 -export([ask/2, ask/3, ask_store/2, ask_encoded/2, change/2]).
 
+%% Users call {Id, Node}, so they get the member that runs the child in place of its owner.
 -spec find(supervisorring:sup(), supervisorring:id()) -> node().
-find(Sup, Id) -> find(Sup, Id, infinity).
+find(Sup, Id) ->
+    Owner = find(Sup, Id, infinity),
+    IsBypassed = whereis(Sup) =/= undefined andalso supervisorring_routing:is_bypassed(Sup, Owner),
+    case IsBypassed andalso whereis_name({Sup, Id}) of
+        Pid when is_pid(Pid) -> node(Pid);
+        _ -> Owner
+    end.
 
 -spec find(supervisorring:sup(), supervisorring:id(), timeout()) -> node().
 find(Sup, Id, Timeout) ->

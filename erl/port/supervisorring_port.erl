@@ -429,6 +429,8 @@ refusal(Request, Why, SentTo) ->
 
 is_change({routed, _Hops, Request}) ->
     is_change(Request);
+is_change({fall_back, _Request, _Owner, _View, _Reason}) ->
+    true;
 is_change({Tag, _SpecOrId}) ->
     lists:member(Tag, [add_child, add_child_here, start_new_child, terminate_child, restart_child,
                        delete_child]);

@@ -301,6 +301,7 @@ class ChildManagerCluster : public testing::Test {
   }
   void perform(Member& m, SupReport& e) { m.reports.push_back(e.text); }
   void perform(Member&, SupEnd&) {}
+  void perform(Member&, MgrRenewView&) { ADD_FAILURE() << "these members have no fallbacks"; }
 
   // ---- checks
   void kill(std::string_view name) { at(name).alive = false; }

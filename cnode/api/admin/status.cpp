@@ -72,6 +72,15 @@ Term tie_breaker_of(const Voters& voters) {
   return named.is_nil() ? *set.begin() : named;
 }
 
+Term sent_back_of(const SupervisionState& state, const SupervisorState& sup) {
+  const auto crashes = sup.manager ? sup.manager->fallbacks().crashes() : Fallbacks::Crashes{};
+  if (crashes.children == 0) return atom("false");
+  return Term::map({{atom("children"), Term::unsigned_integer(crashes.children)},
+                    {atom("id"), crashes.id},
+                    {atom("owner"), crashes.owner.is_nil() ? state.ring.self() : crashes.owner},
+                    {atom("text"), crashes.text}});
+}
+
 Term status_of(const SupervisionState& state, const SupervisorState& sup, Instant now) {
   const auto count = [](std::size_t n) { return Term::unsigned_integer(n); };
   const PlacementReport::Status moves =
@@ -103,6 +112,7 @@ Term status_of(const SupervisionState& state, const SupervisorState& sup, Instan
        {atom("restarting"), count(failures.restarting)},
        {atom("quarantined"), count(failures.quarantined)},
        {atom("failures"), Term::list(std::move(failures.listed))},
+       {atom("sent_back"), sent_back_of(state, sup)},
        {atom("pending"), pending_of(sup)}});
 }
 

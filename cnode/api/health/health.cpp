@@ -302,6 +302,13 @@ void HealthAssessment::check_children(const StatusPart& supervisor) {
                     (why.empty() ? "" : ": " + why));
     problems_.back().is_routine = state == "reading" && why.empty();
   }
+  if (const StatusPart back = supervisor["sent_back"]; back.term.is_map())
+    degraded("children_sent_back",
+             phrase::count(back["children"].number(), "child has", "children have") +
+                 " gone back to a BEAM",
+             "child " + to_text(back["id"].term, 300) + " of " + name + " kept crashing on " +
+                 back["owner"].text() + ": " + back["text"].text() +
+                 ". Fix its class, and restart that node");
   if (const auto failures = supervisor["failures"].items(); !failures.empty()) {
     const StatusPart next = failures[0]["next_attempt_ms"];
     const std::string id = to_text(failures[0]["id"].term, 300);

@@ -251,11 +251,15 @@ void define_supervisorring(Node& node, const State& state) {
     define(name, arity, proxy_of(*state).or_else(name, std::move(function)));
   };
   define("find", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
-    if (!state->draining.any_cordoned())
-      return api_find(ctx, *state, a[0], a[1], to_done(std::move(done)));
+    // The ring does not tell where the children of a cordoned member or a bypassed owner run.
+    const auto owner = owner_of(*state, a[0], a[1]);
+    const Term* const node = std::get_if<Term>(&owner);
+    const bool is_bypassed = node != nullptr && state->bypassed.contains(a[0], *node);
+    if (!is_bypassed && !state->draining.any_cordoned()) return done(owner);
     api_whereis(ctx, state, a[0], a[1], "locate", [=](ProcessContext& later, const auto& found) {
       const Term* const pid = std::get_if<Term>(&found);
-      if (pid && pid->is_pid() && state->draining.is_cordoned(pid->node())) done(pid->node());
+      if (pid && pid->is_pid() && (is_bypassed || state->draining.is_cordoned(pid->node())))
+        done(pid->node());
       else api_find(later, *state, a[0], a[1], to_done(done));
     });
   });

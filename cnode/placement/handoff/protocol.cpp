@@ -28,7 +28,7 @@ struct StepWriter {
   Grammar grammar;
 
   Term operator()(const Offer& offer) const {
-    return tuple(atom("offer"), offer.spec,
+    return tuple(atom(offer.is_fallback ? "fallback_offer" : "offer"), offer.spec,
                  offer.holder.is_pid() ? offer.holder : atom(kIntents[offer.intent == Intent::ask]),
                  Term::boolean(offer.native));
   }
@@ -70,9 +70,10 @@ Commit read_commit(const Term& step) {
 }
 
 Step read_step(const Term& step) {
-  if (step.is_tagged("offer", 4))
+  if (const bool is_fallback = step.is_tagged("fallback_offer", 4);
+      is_fallback || step.is_tagged("offer", 4))
     return Offer{step[1], step[2].is_atom("ask") ? Intent::ask : Intent::start,
-                 step[3].is_atom("true"), step[2].is_pid() ? step[2] : Term()};
+                 step[3].is_atom("true"), step[2].is_pid() ? step[2] : Term(), is_fallback};
   if (step.is_tagged("commit", 5) || step.is_tagged("commit", 7)) return read_commit(step);
   if (step.is_atom("open")) return Open{};
   if (step.is_atom("abort")) return Abort{};

@@ -53,6 +53,7 @@ struct Offer {
   Intent intent = Intent::start;
   bool native = false;  // from a C node
   Term holder = {};     // the C++ instance that serves meanwhile, if a setup may ask for its state
+  bool is_fallback = false;  // The target is not the owner, which cannot take the child.
 };
 struct Commit {
   Term candidate;   // its pid, or [] in a merge
@@ -82,8 +83,10 @@ struct Running {
 };
 // The reason for refusing a static child that the target's code lacks.
 inline constexpr const char* kNotDefined = "not_defined";
+// The tag of {declined, Reason}: the owner leaves the child to a fallback (manager/fallbacks.h).
+inline constexpr const char* kDeclined = "declined";
 struct Refused {
-  Term why;  // an atom if the target is only not ready, otherwise a text
+  Term why;  // an atom if the target is only not ready, otherwise that tuple or a text
 };
 struct Taken {
   bool merged = true;  // false: the C++ child that stays has no conflict()

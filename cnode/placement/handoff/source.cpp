@@ -143,7 +143,8 @@ void Source::offer(Handoff& handoff, Intent intent, Instant now) {
 void Source::send_offer(const Handoff& handoff, Intent intent) {
   const Plan& plan = handoff.plan;
   send(handoff, Offer{plan.spec, intent, plan.instance.native && !plan.beside_beam,
-                      plan.serves_during_setup && !handoff.paused ? plan.instance.pid : Term()});
+                      plan.serves_during_setup && !handoff.paused ? plan.instance.pid : Term(),
+                      plan.is_fallback});
 }
 
 // A start may take any time, and a timeout would only repeat it. So the deadline is for a target
@@ -283,6 +284,7 @@ void Source::finish(Handoff& handoff, Instant now) {
   const Plan& plan = handoff.plan;
   outcomes_.push_back(handoff.failed.value_or(
       Outcome{plan.id, plan.target, plan.purpose, now - handoff.began, std::nullopt}));
+  outcomes_.back().is_fallback = plan.is_fallback;
   outcomes_.back().cut_replies = handoff.owes_replies && !handoff.failed;
   awaiting_replies_.erase(plan.id);
   if (handoff.admitted) {
@@ -351,6 +353,12 @@ void Source::handle_refused(Handoff& handoff, const Term& why, Instant now) {
     handoff.failed = Outcome{plan.id, plan.target, plan.purpose, now - handoff.began,
                              "its code does not define this static child"};
     handoff.failed->transient = handoff.failed->is_undefined = true;
+  }
+  if (const Plan& plan = handoff.plan; why.is_tagged(kDeclined, 2) && !handoff.failed) {
+    handoff.failed =
+        Outcome{plan.id, plan.target, plan.purpose, now - handoff.began, "its owner cannot run it"};
+    handoff.failed->transient = true;
+    handoff.failed->declined = why[1];
   }
   const std::string text = why.is_binary() ? std::string(why.bytes()) : to_text(why, 200);
   fail(handoff, "refused: " + text, why.is_atom(), now);
@@ -456,6 +464,7 @@ void Source::fail(Handoff& handoff, std::string why, bool transient, Instant now
     plan.target = self_;
     plan.purpose = Purpose::move;
     plan.peer = Peer::current;
+    plan.is_fallback = false;
     return offer_anew(handoff, now);
   }
   if (handoff.stopped && !handoff.state.is_nil() && now - handoff.began < kRestartTimeout) {

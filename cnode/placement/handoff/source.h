@@ -85,6 +85,7 @@ struct Plan {
   bool serves_during_setup = false;
   // An instance that was stopped to get a new spec restarts with this one if that fails.
   std::optional<Term> former_spec = {};
+  bool is_fallback = false;  // as in Offer
 };
 
 struct Outcome {
@@ -96,6 +97,8 @@ struct Outcome {
   bool passivated = false;    // the target has not heard of it
   bool cut_replies = false;   // the server has moved with deferred replies open
   bool is_undefined = false;  // the target's code lacks this static child
+  bool is_fallback = false;   // as in its plan
+  Term declined = {};         // the Reason of the owner's {declined, Reason}, or []
 };
 
 class Source {

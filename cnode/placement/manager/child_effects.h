@@ -46,6 +46,8 @@ struct MgrFailing {
   Term id, reason;
   Duration delay;
 };
+// Ask for a view that concerns the supervisor, in which all holders declare their children anew.
+struct MgrRenewView {};
 struct MgrSend {
   Term node;
   PeerBody body;
@@ -56,9 +58,9 @@ struct MgrReport {
 };
 
 // A handoff::Command is answered by command_done().
-using MgrEffect =
-    std::variant<MgrStart, MgrDelete, MgrStop, MgrPassivate, MgrPinned, MgrFailing, MgrSend,
-                 MgrReport, handoff::Send, handoff::Command, handoff::Record, handoff::Dropped>;
+using MgrEffect = std::variant<MgrStart, MgrDelete, MgrStop, MgrPassivate, MgrPinned, MgrFailing,
+                               MgrRenewView, MgrSend, MgrReport, handoff::Send, handoff::Command,
+                               handoff::Record, handoff::Dropped>;
 
 // The effects of one supervisor's manager, which its parts add to.
 class ChildEffects {

@@ -137,6 +137,10 @@ ChildHandoffs::Progress ChildHandoffs::pump(Instant now) {
   });
   for (const auto& outcome : progress.outcomes) conclude(outcome, now);
   for (const auto& arrival : progress.arrivals) conclude(arrival);
+
+  // A new view would fail the handoffs to fallbacks that are still open.
+  if (out_.size() + schedule_.queued_count() == 0 && std::exchange(has_passed_on_, false))
+    parts_.effects.add(MgrRenewView{});
   return progress;
 }
 
@@ -159,13 +163,38 @@ void ChildHandoffs::begin_moves(Instant now) {
     const bool goes = child && child->owner && !parts_.children.is_ours(child) &&
                       child->owner->is_atom() && may_hand_off(id);
     if (!goes) return std::nullopt;
-    return HandoffSchedule::Move{id, *child->owner, trial_for(id, *child->owner)};
+    const Term target = target_of(id, *child->owner);
+    return HandoffSchedule::Move{id, target, trial_for(id, target)};
   };
   schedule_.begin_moves(now, check, [this, now](const HandoffSchedule::Move& move) {
     if (parts_.names.is_over(move.id, *parts_.children.find(move.id)))
       parts_.effects.add(MgrStop{move.id});
     else hand_off(move.id, move.target, now);
   });
+}
+
+// A member that has to give the child up tries the fallbacks in turn. An owner that has not
+// declined it gets every other attempt.
+Term ChildHandoffs::target_of(const Term& id, const Term& owner) const {
+  const Fallbacks::Kept* const kept = parts_.fallbacks.find(id);
+  if (kept == nullptr || !can_fall_back_ || !parts_.holders.are_recorded() ||
+      parts_.members.ring()->has(self()))
+    return owner;
+  const bool is_declined = !kept->declined.is_nil();
+  if (!is_declined && kept->failures % 2 == 0) return owner;
+
+  std::vector<Term> fallbacks;
+  for (const Term& node : parts_.holders.others())
+    if (node != owner && parts_.members.ring()->has(node) && can_fall_back_(node))
+      fallbacks.push_back(node);
+  if (fallbacks.empty()) return owner;
+  const std::uint64_t turn = is_declined ? kept->failures : kept->failures / 2;
+  return fallbacks[(id.hash() + turn) % fallbacks.size()];
+}
+
+bool ChildHandoffs::is_fallback(const Term& id, const Term& target) const {
+  const Fallbacks::Kept* const kept = parts_.fallbacks.find(id);
+  return kept != nullptr && target != kept->owner && target != self();
 }
 
 void ChildHandoffs::hand_off(const Term& id, const Term& target, Instant now) {
@@ -183,7 +212,8 @@ void ChildHandoffs::hand_off(const Term& id, const Term& target, Instant now) {
                                  .cause = Failure::Cause::store},
                                 now);
 
-  if (parts_.holders.are_recorded()) parts_.declarations.hold_for(id, target);
+  if (parts_.holders.are_recorded())
+    parts_.declarations.hold_for(id, *parts_.children.find(id)->owner);
   if (mutated(Mutation::stop_before_start)) return parts_.effects.add(MgrStop{id});
   begin_handoff(id, target, handoff::Purpose::move, now);
 }
@@ -200,6 +230,7 @@ void ChildHandoffs::begin_handoff(const Term& id, const Term& target, handoff::P
   plan.peer = kind == PeerKind::legacy ? Peer::legacy : Peer::current;
   plan.beside_beam = native_ != nullptr;
   plan.on_demand = view.spec.is_on_demand();
+  plan.is_fallback = is_fallback(id, target);
 
   // Between C nodes the state travels with the commit, and not through the store.
   const bool by_state = !plan.beside_beam && (target == self() || kind == PeerKind::runs_it);
@@ -257,22 +288,10 @@ void ChildHandoffs::conclude(const handoff::Outcome& outcome, Instant now) {
     durations_.add(outcome.took);
     parts_.retries.erase(id);
   } else if (!outcome.failure) {
-    durations_.add(outcome.took);
-    parts_.retries.erase(id);
-    parts_.declarations.handed_off(id, outcome.target, now);
-    // An instance that was restarted meanwhile is not the one whose state has moved. The entry of
-    // one that was terminated goes too, or restart_child would start a second instance from it.
-    if (parts_.children.view(id)) parts_.endings.remove_entry(id);
+    conclude_success(outcome, now);
   } else if (local() && !parts_.status.stands_down) {
-    const auto tell = outcome.transient ? Failure::Tell::late : Failure::Tell::now;
-    parts_.retries.later({id, "move to " + to_text(outcome.target) + ": " + *outcome.failure, tell,
-                          false, outcome.transient},
-                         now);
-    // A server has saved what it has acknowledged, so a stop need not wait until it can move.
-    if (const auto running = parts_.children.running(id);
-        running && parts_.status.is_leaving && !outcome.transient && !is_stale)
-      parts_.endings.passivate(id, running->pid);
-    if (mutated(Mutation::stop_after_failure)) parts_.endings.depose(id);
+    if (outcome.declined.is_nil()) conclude_failure(outcome, is_stale, now);
+    else keep_declined(outcome, now);
   }
 
   if (is_stale) {
@@ -282,6 +301,57 @@ void ChildHandoffs::conclude(const handoff::Outcome& outcome, Instant now) {
     schedule_.review(id);
   }
   parts_.declarations.release_if_gone(id, now);
+}
+
+void ChildHandoffs::conclude_success(const handoff::Outcome& outcome, Instant now) {
+  const Term& id = outcome.id;
+  durations_.add(outcome.took);
+  parts_.retries.erase(id);
+  parts_.declarations.handed_off(id, outcome.target, now);
+  parts_.fallbacks.erase(id);
+  if (outcome.is_fallback) {
+    parts_.declarations.passed_on(id, outcome.target);
+    has_passed_on_ = true;
+  }
+
+  // An instance that was restarted meanwhile is not the one whose state has moved. The entry of
+  // one that was terminated goes too, or restart_child would start a second instance from it.
+  if (parts_.children.view(id)) parts_.endings.remove_entry(id);
+}
+
+void ChildHandoffs::conclude_failure(const handoff::Outcome& outcome, bool is_stale, Instant now) {
+  const Term& id = outcome.id;
+  const auto tell = outcome.transient ? Failure::Tell::late : Failure::Tell::now;
+  parts_.retries.later({id, "move to " + to_text(outcome.target) + ": " + *outcome.failure, tell,
+                        false, outcome.transient},
+                       now);
+
+  if (const auto running = parts_.children.running(id); running && !outcome.transient) {
+    // A server has saved what it has acknowledged, so a stop need not wait until it can move.
+    if (parts_.status.is_leaving && !is_stale) parts_.endings.passivate(id, running->pid);
+    const KnownChild* const child = parts_.children.find(id);
+    if (!running->spec.is_on_demand() && parts_.holders.are_recorded() && child != nullptr &&
+        child->owner != nullptr && child->owner->is_atom() && !parts_.children.is_ours(child))
+      parts_.fallbacks.note_failure(id, *child->owner);
+  }
+  if (mutated(Mutation::stop_after_failure)) parts_.endings.depose(id);
+}
+
+void ChildHandoffs::keep_declined(const handoff::Outcome& outcome, Instant now) {
+  const Term& id = outcome.id;
+  const KnownChild* const child = parts_.children.find(id);
+  if (child == nullptr || !child->is_owned_by(outcome.target) || !parts_.children.view(id))
+    return conclude_failure(outcome, false, now);
+
+  parts_.fallbacks.keep(id, outcome.target, outcome.declined);
+  if (parts_.members.ring()->has(self())) {
+    parts_.retries.erase(id);
+  } else if (target_of(id, outcome.target) != outcome.target) {
+    schedule_.queue_move(id);
+  } else {
+    const std::string why = to_text(outcome.target) + " cannot run it, and no BEAM member stays";
+    parts_.retries.later({id, why, Failure::Tell::now, true}, now);
+  }
 }
 
 // A member that leaves or is drained cannot keep the child until the deploy is over.
@@ -361,7 +431,8 @@ void ChildHandoffs::admit(const handoff::Target::Offered& offered) {
   if (parts_.status.is_leaving || is_late) return in_.refuse(offered, atom("not_ready"));
   KnownChild& child = parts_.children.add(spec);
   if (!parts_.status.is_settled) return in_.refuse(offered, atom("not_ready"));
-  if (current_owner(parts_.members, child) != self()) return in_.refuse(offered, atom("not_owner"));
+  fallback_views_.erase(id);
+  if (current_owner(parts_.members, child) != self()) return admit_as_fallback(offered);
 
   child.owner = parts_.children.name(self());
   child.seen_here = true;
@@ -374,7 +445,25 @@ void ChildHandoffs::admit(const handoff::Target::Offered& offered) {
   if (view && view->state != Supervisor::ChildState::down) return in_.refuse(offered, atom("busy"));
 
   if (view) parts_.effects.add(MgrDelete{id});
+  if (const Term reason = parts_.fallbacks.reason_to_decline(*spec);
+      !reason.is_nil() && parts_.holders.are_recorded()) {
+    // The child is awaited anew, and so no longer counts as one that is about to arrive.
+    if (parts_.starts.stop_awaiting(id) || child.wanted) parts_.starts.queue(id);
+    return in_.refuse(offered, tuple(atom(handoff::kDeclined), reason));
+  }
   if (offered.offer.intent != handoff::Intent::ask) parts_.holders.asks().erase(id);
+  in_.accept(offered);
+}
+
+void ChildHandoffs::admit_as_fallback(const handoff::Target::Offered& offered) {
+  const Term& id = offered.id;
+  if (!offered.offer.is_fallback || !parts_.holders.has_declared())
+    return in_.refuse(offered, atom("not_owner"));
+  if (activity(id) != ChildActivity::idle || parts_.children.view(id))
+    return in_.refuse(offered, atom("busy"));
+
+  if (offered.offer.intent != handoff::Intent::ask)
+    fallback_views_.emplace(id, parts_.holders.view());
   in_.accept(offered);
 }
 
@@ -389,6 +478,13 @@ Term ChildHandoffs::objection_to_commit(const Term& source, const Term& id) {
   if (!local() || local()->stopping() || parts_.status.stands_down) return atom("not_ready");
   if (source == self() || !in_.contains(id)) return {};
   if (in_.merges(id)) return parts_.saved->standing(id) == Standing::stale ? atom("stale") : Term();
+
+  // In a later view this member has declared already, so the owner would not hear of the child.
+  if (const auto begun = fallback_views_.find(id); begun != fallback_views_.end()) {
+    const bool is_in_time = parts_.holders.has_declared() && parts_.holders.view() == begun->second;
+    return is_in_time && !parts_.status.is_leaving ? Term() : atom("not_ready");
+  }
+
   const KnownChild* const child = parts_.children.find(id);
   return child && !parts_.status.is_leaving && current_owner(parts_.members, *child) == self()
              ? Term()
@@ -396,6 +492,7 @@ Term ChildHandoffs::objection_to_commit(const Term& source, const Term& id) {
 }
 
 void ChildHandoffs::conclude(const handoff::Target::Arrival& arrival) {
+  fallback_views_.erase(arrival.id);
   if (arrival.gives_way) {
     const std::string cause = "it also ran on " + to_text(arrival.source, 100) +
                               ", and no conflict function merged both states";

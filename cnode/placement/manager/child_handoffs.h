@@ -38,6 +38,7 @@ class ChildHandoffs {
     Retries& retries;
     Holders& holders;
     Declarations& declarations;
+    Fallbacks& fallbacks;
     SavedStates* const& saved;
     ChildEffects& effects;
   };
@@ -47,6 +48,9 @@ class ChildHandoffs {
   void set_native(std::function<bool(const ChildSpec&)> native) { native_ = std::move(native); }
   // Tells which C++ instances took long to set up.
   void set_heavy(std::function<bool(const Term& pid)> is_heavy) { is_heavy_ = std::move(is_heavy); }
+
+  // Tells which members can take a child in place of its owner. By default none can.
+  void set_fallback(std::function<bool(const Term& node)> can) { can_fall_back_ = std::move(can); }
 
   // ---- inputs -----------------------------------------------------------------------------------
   void deliver(const Term& node, const handoff::Message&, Instant now);
@@ -88,11 +92,16 @@ class ChildHandoffs {
   bool may_hand_off(const Term& id) const;
 
   void begin_moves(Instant now);
+  Term target_of(const Term& id, const Term& owner) const;
+  bool is_fallback(const Term& id, const Term& target) const;
   void hand_off(const Term& id, const Term& target, Instant now);
   void begin_handoff(const Term& id, const Term& target, handoff::Purpose, Instant now);
   // Returns nullopt for a child that only a handoff can move. REQUIRES: it runs here.
   std::optional<ActivationTrials::Subject> trial_for(const Term& id, const Term& target) const;
   void conclude(const handoff::Outcome&, Instant now);
+  void conclude_success(const handoff::Outcome&, Instant now);
+  void conclude_failure(const handoff::Outcome&, bool is_stale, Instant now);
+  void keep_declined(const handoff::Outcome&, Instant now);
   void drop_undefined(const handoff::Outcome&);
   void conclude_local(const handoff::Outcome&);
 
@@ -100,6 +109,7 @@ class ChildHandoffs {
   // Returns nullopt for a static child that this member does not know.
   std::optional<Term> spec_for(const handoff::Target::Offered&) const;
   void admit(const handoff::Target::Offered&);
+  void admit_as_fallback(const handoff::Target::Offered&);
   void admit_merge(const handoff::Target::Offered&, const Term& pid);
   Term objection_to_commit(const Term& source, const Term& id);
   void conclude(const handoff::Target::Arrival&);
@@ -115,6 +125,10 @@ class ChildHandoffs {
   HandoffSchedule schedule_{parts_.members, out_, parts_.starts.limit()};
   std::function<bool(const ChildSpec&)> native_;
   std::function<bool(const Term& pid)> is_heavy_;
+  std::function<bool(const Term& node)> can_fall_back_;
+  // For each child that is offered to this member as a fallback, the view of that offer.
+  std::unordered_map<Term, ViewNumber> fallback_views_;
+  bool has_passed_on_ = false;  // A fallback holds a child, and its owner does not know that.
   Durations durations_;
 };
 

@@ -24,6 +24,7 @@ void ChildManager::attach(const Supervisor* local, Instant now) {
   handoffs_.supervisor_ended(now);
   starts_.forget_starting();
   endings_.forget_all();
+  fallbacks_.erase_all();
 }
 
 void ChildManager::set_children(const SharedSpecs& children, Instant now) {
@@ -143,6 +144,10 @@ void ChildManager::ring_changed(std::shared_ptr<const Ring> up, std::shared_ptr<
   status_.is_leaving = leaving;
   if (!status_.is_settled && !status_.is_leaving) children_.forget_owners();
   for (const Term& node : lost) peer_lost(node, now);
+
+  // Their owners may be the same, but this member has to give them up too.
+  if (!members_.nobody() && !members_.ring()->has(members_.self()))
+    for (const Term& id : fallbacks_.ids()) children_.look_again(id);
   replan(now, true);
 }
 
@@ -208,7 +213,18 @@ void ChildManager::peer_gone(const Term& node, Instant now) {
 
 void ChildManager::peer_reconnected(const Term& node, Instant now) {
   handoffs_.peer_reconnected(node, now);
+  offer_declined(node, now);
   pump(now);
+}
+
+// The owner may have restarted with other classes.
+void ChildManager::offer_declined(const Term& owner, Instant now) {
+  for (const Term& id : fallbacks_.ids()) {
+    if (!fallbacks_.is_declined(id) || fallbacks_.find(id)->owner != owner) continue;
+    fallbacks_.keep(id, owner, Term());
+    if (KnownChild* const child = children_.find(id); child && child->is_owned_by(owner))
+      place_elsewhere(id, *child, now);
+  }
 }
 
 // Where there are views, only they say that a member is lost.
@@ -259,6 +275,7 @@ void ChildManager::replan(Instant now, bool ring_change) {
 
 void ChildManager::look_at(const Term& id, KnownChild& child, Instant now, bool ring_change) {
   place(id, child, now, ring_change);
+  if (!child.wanted) fallbacks_.forget_crashes(id);
   if (!child.wanted && !children_.is_busy(id) && !open_.contains(id)) children_.forget(id);
 }
 
@@ -267,6 +284,8 @@ void ChildManager::place(const Term& id, KnownChild& child, Instant now, bool ri
   if (!owner) return;
   const Term* const before = std::exchange(child.owner, children_.name(*owner));
   if (before != child.owner) retries_.erase(id);
+  if (const auto* const kept = fallbacks_.find(id); kept && kept->owner != *owner)
+    fallbacks_.erase(id);
   if (before && before->is_atom() && *before != members_.self()) child.had_other_owner = true;
   if (children_.is_ours(&child))
     place_here(id, child, before ? std::optional(*before) : std::nullopt, now, ring_change);
@@ -305,13 +324,16 @@ void ChildManager::place_elsewhere(const Term& id, KnownChild& child, Instant no
   const bool over = names_.is_over(id, child);
   if (open_.out.contains(id)) {
     const Term& target = open_.out.target(id);
-    if (target != members_.self() && (target != *child.owner || over))
+    const bool is_right = target == *child.owner || fallbacks_.find(id) != nullptr;
+    if (target != members_.self() && (!is_right || over))
       handoffs_.source().cancel(id, over ? "it was deleted" : "its owner changed", now);
     return;
   }
   const auto view = children_.view(id);
   child.in_table = view.has_value();
-  if (!view || (declarations_.is_cordoned() && !over)) return;
+  const bool is_kept = declarations_.is_cordoned() ||
+                       (fallbacks_.is_declined(id) && members_.ring()->has(members_.self()));
+  if (!view || (is_kept && !over)) return;
   const bool runs = view->state == Supervisor::ChildState::running;
   const bool down = view->state == Supervisor::ChildState::down;
   if (down && !holders_.are_inferred() && declarations_.went_to(id, now) == members_.self())
@@ -351,8 +373,33 @@ void ChildManager::start_done(const Term& id, const Term& result, Instant now) {
   KnownChild* const child = children_.find(id);
   if (child && child->is_redefined) handoffs_.schedule().review(id);
   if (child && child->owner && !children_.is_ours(child)) place_elsewhere(id, *child, now);
+  // A fallback has started it, so it is awaited from here on.
+  if (children_.is_ours(child) && holders_.find(id) && !children_.view(id) && !retries_.find(id))
+    starts_.queue(id);
   declarations_.release_if_gone(id, now);
   pump(now);
+}
+
+void ChildManager::send_back(const Term& id, const std::string& crash, Instant now) {
+  const KnownChild* const child = children_.find(id);
+  if (!children_.is_ours(child) || !child->wanted || open_.contains(id)) return;
+
+  effects_.report(SupReport::Level::error, id,
+                  " keeps crashing on this C node, so it goes back to a BEAM member: " + crash);
+  fallbacks_.send_back(id, crash);
+  if (children_.view(id)) endings_.remove_entry(id);
+  else starts_.queue(id);
+  pump(now);
+}
+
+void ChildManager::delegation_begun(const Term& id, Instant now) {
+  release_if_gone(id, now);
+  pump(now);
+}
+
+void ChildManager::release_if_gone(const Term& id, Instant now) {
+  if (fallbacks_.find(id) && !children_.view(id) && !open_.contains(id)) fallbacks_.erase(id);
+  declarations_.release_if_gone(id, now);
 }
 
 void ChildManager::run_retries(Instant now) {
@@ -438,7 +485,7 @@ void ChildManager::follow_table(Instant now) {
     if (view) holders_.asks().erase(id);
     if (open_.out.contains(id)) handoffs_.source().instance_is(id, view ? view->pid : Term(), now);
     follow_passivation(id, now);
-    declarations_.release_if_gone(id, now);
+    release_if_gone(id, now);
   }
 }
 
@@ -451,7 +498,10 @@ void ChildManager::handle_holds(const Term& node, const PeerHolds& holds, Instan
 
 void ChildManager::handle_released(const Term& node, const PeerReleased& released, Instant now) {
   holders_.remove(node, released.id);
-  if (released.deleted) deleted_elsewhere(released.id, now);
+  if (released.deleted) {
+    deleted_elsewhere(released.id, now);
+    fallbacks_.forget_crashes(released.id);
+  }
   if (starts_.stop_awaiting(released.id)) starts_.queue(released.id);
   handoffs_.schedule().released(released.id);
 }
@@ -550,7 +600,7 @@ void ChildManager::claim_lost(const Term& id, Instant now) {
 // After a deposition, or because nobody named it; then it may have been named again meanwhile.
 void ChildManager::stopped(const Term& id, Instant now) {
   endings_.stopped(id);
-  declarations_.release_if_gone(id, now);
+  release_if_gone(id, now);
   if (KnownChild* const child = children_.find(id); child && !child->wanted) {
     if (!open_.contains(id)) children_.forget(id);
   } else if (child) {

@@ -42,6 +42,7 @@ class ChildManager {
   ChildHandoffs& handoffs() { return handoffs_; }
   Endings& endings() { return endings_; }
   Declarations& declarations() { return declarations_; }
+  Fallbacks& fallbacks() { return fallbacks_; }
   PlacementReport report() const;
 
   // ---- settings ---------------------------------------------------------------------------------
@@ -119,6 +120,10 @@ class ChildManager {
     handoffs_.schedule().review(id);
     pump(now);
   }
+  // The child keeps crashing here, and a BEAM member can run it (fallbacks.h).
+  void send_back(const Term& id, const std::string& crash, Instant now);
+  // The start that an owner has delegated to this member has begun, or has been refused.
+  void delegation_begun(const Term& id, Instant now);
   // The store has given the child to another member.
   void claim_lost(const Term& id, Instant now);
   // The local supervisor's table has changed.
@@ -156,6 +161,8 @@ class ChildManager {
   void place_elsewhere(const Term& id, KnownChild&, Instant now);
   void place_after(const handoff::Outcome&, Instant now);
   void place_after(const handoff::Target::Arrival&, Instant now);
+  void offer_declined(const Term& owner, Instant now);
+  void release_if_gone(const Term& id, Instant now);
   void follow_passivation(const Term& id, Instant now);
   void run_retries(Instant now);
   void drop_all(const std::string& why, Instant now);
@@ -180,13 +187,14 @@ class ChildManager {
   LocalStatus status_;
   SavedStates* saved_ = &no_saved_states();
   OpenHandoffs open_;
+  Fallbacks fallbacks_;
   Endings endings_{children_, open_, effects_};
-  ChildStarts starts_{
-      {status_, members_, children_, names_, open_, declarations_, holders_, retries_, effects_}};
+  ChildStarts starts_{{status_, members_, children_, names_, open_, declarations_, fallbacks_,
+                       holders_, retries_, effects_}};
   Declarations declarations_{
-      {status_, members_, children_, names_, open_, starts_, holders_, effects_}};
+      {status_, members_, children_, names_, open_, starts_, fallbacks_, holders_, effects_}};
   ChildHandoffs handoffs_{{status_, members_, children_, names_, open_, endings_, starts_, retries_,
-                           holders_, declarations_, saved_, effects_}};
+                           holders_, declarations_, fallbacks_, saved_, effects_}};
   ChildRoutes routes_{{status_, members_, children_, open_, endings_, starts_, retries_, holders_,
                        declarations_, saved_}};
   std::uint64_t followed_until_ = 0;  // of the local supervisor's recent changes

@@ -65,6 +65,8 @@ Route ChildRoutes::route_by_records(const Term& id, Need need) const {
 
   if (!parts_.holders.are_known()) return need == Need::start_here ? here : wait;
   if (const Term* const holder = parts_.holders.find(id)) return {Route::Kind::there, *holder};
+  if (const Term* const next = parts_.declarations.passed_to(id))
+    return {Route::Kind::there, *next};
   // In a view without owners, nobody has declared the children that it holds.
   if (parts_.members.nobody() && !parts_.holders.others().empty() && child && child->wanted &&
       !looks && !parts_.status.is_leaving)

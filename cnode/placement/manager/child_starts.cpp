@@ -40,7 +40,9 @@ std::vector<Term> ChildStarts::take_queued() {
 
 std::vector<Term> ChildStarts::take_awaited() {
   std::vector<Term> ids(awaited().begin(), awaited().end());
+  std::ranges::copy(std::views::keys(declined_), std::back_inserter(ids));
   awaited_.clear();
+  declined_.clear();
   return ids;
 }
 
@@ -75,7 +77,7 @@ void ChildStarts::cancel(const Term& id) {
 
 void ChildStarts::forget_waiting() {
   parts_.holders.asks().clear();
-  awaited_.clear();
+  take_awaited();
   take_queued();
 }
 
@@ -96,7 +98,10 @@ void ChildStarts::start(const Term& id, Instant now) {
   KnownChild* const child = parts_.children.find(id);
   if (!child->wanted || !parts_.children.is_ours(child) || parts_.open.contains(id)) return;
   if (parts_.holders.find(id) && !parts_.children.is_busy(id)) {
-    awaited_.try_emplace(id);
+    const SharedSpec spec =
+        parts_.fallbacks.may_decline() ? parts_.names.spec_of(id) : SharedSpec();
+    const bool is_declined = spec && !parts_.fallbacks.reason_to_decline(*spec).is_nil();
+    (is_declined ? declined_ : awaited_).try_emplace(id);
     return;
   }
   if (parts_.status.awaits_list_until && !parts_.names.static_spec(id)) {

@@ -13,6 +13,7 @@
 #include "cluster/member/defaults.h"
 #include "otp/term/durations.h"
 #include "otp/util/ordered_table.h"
+#include "placement/manager/fallbacks.h"
 #include "placement/manager/holders.h"
 #include "placement/manager/local_status.h"
 #include "placement/manager/named_children.h"
@@ -31,6 +32,7 @@ class ChildStarts {
     const NamedChildren& names;
     const OpenHandoffs& open;
     const Declarations& declarations;
+    const Fallbacks& fallbacks;
     Holders& holders;
     Retries& retries;
     ChildEffects& effects;
@@ -59,9 +61,10 @@ class ChildStarts {
   std::size_t queued_count() const { return queued_.size() + postponed_.size(); }
 
   // ---- awaited ----------------------------------------------------------------------------------
-  bool stop_awaiting(const Term& id) { return awaited_.erase(id) > 0; }
+  // A child that this member declines is awaited too, but nothing counts or lists it.
+  bool stop_awaiting(const Term& id) { return awaited_.erase(id) + declined_.erase(id) > 0; }
   void queue_awaited() { queue_all(take_awaited()); }
-  bool is_awaited(const Term& id) const { return awaited_.contains(id); }
+  bool is_awaited(const Term& id) const { return awaited_.contains(id) || declined_.contains(id); }
   auto awaited() const { return std::views::keys(awaited_); }
   std::size_t awaited_count() const { return awaited_.size(); }
 
@@ -103,7 +106,7 @@ class ChildStarts {
   std::size_t limit_ = default_options().max_concurrent_starts;
   std::deque<Term> queued_;      // It also has those that were withdrawn.
   std::vector<Term> postponed_;  // They count as queued.
-  OrderedTable<Term, std::monostate> awaited_;
+  OrderedTable<Term, std::monostate> awaited_, declined_;
   std::unordered_map<Term, Start> starting_;
   std::uint64_t failure_count_ = 0;
   Durations durations_;

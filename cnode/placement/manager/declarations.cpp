@@ -24,7 +24,8 @@ bool Declarations::holds(const Term& id, Instant now) const {
   const auto view = parts_.children.view(id);
   if (!view) return parts_.starts.is_starting(id);
   // A child that was terminated a moment ago counts, since it is probably deleted next.
-  return view->state != Supervisor::ChildState::down || is_cordoned_ || went_to(id, now) == self;
+  return view->state != Supervisor::ChildState::down || is_cordoned_ || went_to(id, now) == self ||
+         parts_.fallbacks.is_declined(id);
 }
 
 std::vector<Declarations::Held> Declarations::held_for_others(Instant now) const {
@@ -72,6 +73,21 @@ void Declarations::handed_off(const Term& id, const Term& target, Instant now) {
   note_went(id, target, now);
   const auto declared = declared_to_.find(id);
   if (declared != declared_to_.end() && declared->second == target) declared_to_.erase(declared);
+}
+
+void Declarations::passed_on(const Term& id, const Term& fallback) {
+  if (declared_to_.erase(id) > 0) passed_to_.insert_or_assign(id, fallback);
+}
+
+const Term* Declarations::passed_to(const Term& id) const {
+  if (passed_to_.empty()) return nullptr;
+  const auto passed = passed_to_.find(id);
+  return passed == passed_to_.end() ? nullptr : &passed->second;
+}
+
+void Declarations::end_view() {
+  declared_to_.clear();
+  passed_to_.clear();
 }
 
 void Declarations::release_if_gone(const Term& id, Instant now) {

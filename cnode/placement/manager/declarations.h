@@ -27,6 +27,7 @@ class Declarations {
     const NamedChildren& names;
     const OpenHandoffs& open;
     const ChildStarts& starts;
+    const Fallbacks& fallbacks;
     Holders& holders;
     ChildEffects& effects;
   };
@@ -55,14 +56,18 @@ class Declarations {
   // An owner that has taken the child over needs no release.
   void handed_off(const Term& id, const Term& target, Instant now);
   void release_if_gone(const Term& id, Instant now);
-  void end_view() { declared_to_.clear(); }
+  // Another member than the owner has taken the child over. The owner learns that in the next view,
+  // and until then it routes the child's requests here.
+  void passed_on(const Term& id, const Term& fallback);
+  const Term* passed_to(const Term& id) const;  // null if that has not happened in this view
+  void end_view();
 
-  // ---- servers that another member activates ----------------------------------------------------
-  // The owner of a server that nobody holds records another member as its holder, and then asks
-  // that one to activate it. Returns the view in which that counts, or nullopt if it may not.
+  // ---- children that another member starts ------------------------------------------------------
+  // The owner of a child that nobody holds records another member as its holder, and then asks
+  // that one to start it. Returns the view in which that counts, or nullopt if it may not.
   std::optional<ViewNumber> delegate(const Term& id, const Term& node);
   void delegation_declined(const Term& id, const Term& node, ViewNumber);
-  // If it returns true, the start has to follow at once. The server is released when it has ended.
+  // If it returns true, the start has to follow at once. The child is released when it has ended.
   bool accept_delegation(const Term& id, const Term& owner, ViewNumber);
 
   std::size_t size() const { return declared_to_.size(); }
@@ -79,7 +84,8 @@ class Declarations {
   const Parts parts_;
   bool is_cordoned_ = false;
   OrderedTable<Term, Term> declared_to_;  // It maps a child's id to its owner.
-  OrderedTable<Term, Went> went_;         // The oldest comes first.
+  std::unordered_map<Term, Term> passed_to_;
+  OrderedTable<Term, Went> went_;  // The oldest comes first.
 };
 
 }  // namespace supervisorring

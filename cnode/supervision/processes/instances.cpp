@@ -427,6 +427,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
                         start.offer.holder,
                         !start.offer.native};
   candidates_.insert_or_assign(ticket.id, fresh);
+  local_.fallback_starts().ask_about(context, *spec);
   starting_.emplace(fresh.token, ticket.id);
   store_.begin(key_of(ticket), Role::candidate, start.offer.intent == handoff::Intent::shadow);
   if (!native)

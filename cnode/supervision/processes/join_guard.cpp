@@ -6,6 +6,7 @@
 #include "cluster/gossip/ring_message.h"
 #include "cluster/member/requests.h"
 #include "supervision/processes/child_host.h"
+#include "supervision/processes/fallback_starts.h"
 #include "supervision/processes/peer_process.h"
 #include "supervision/processes/top_sup.h"
 
@@ -249,6 +250,54 @@ void JoinGuard::start_again(ProcessContext& context) {
   }
 }
 
+// Tells whether a BEAM can run those children of the supervisor for which this node has no class.
+bool JoinGuard::has_fallback(const Term& supervisor) const {
+  const SupervisorState* const sup = parts_.supervisors.find(supervisor);
+  if (sup == nullptr || sup->flags.on_demand) return false;
+
+  bool is_found = false;
+  for (const RemoteSupervisor& found : found_) {
+    const PeerInfo* const peer = parts_.peers.find(found.member);
+    if (peer == nullptr || !peer->hello || peer->is_last_release) return false;
+    const auto set = peer->hello->members.find(supervisor);
+    const bool may_own = set == peer->hello->members.end() ||
+                         std::ranges::count(set->second.nodes, found.member) > 0;
+    is_found = is_found || (found.name == supervisor && peer->is_beam() && may_own);
+  }
+  return is_found && all_know_fallbacks(parts_.peers);
+}
+
+// This node declines those children one by one, and so can run the supervisor. If it has no class
+// for any of them, it does not take up a share.
+void JoinGuard::leave_to_fallbacks() {
+  const auto lacks_class = [this](const ChildSpec& spec) {
+    return !has_class_for(parts_.workers, spec);
+  };
+  std::unordered_set<Term> shared;
+  for (const RemoteSupervisor& found : found_) {
+    const SupervisorState* const sup = parts_.supervisors.find(found.name);
+    const bool has_share =
+        sup != nullptr && parts_.ring.is_up(parts_.ring.self()) && sup->without_class.empty();
+    if (has_share || !std::ranges::all_of(found.children, lacks_class)) shared.insert(found.name);
+  }
+
+  std::erase_if(shared, [this](const Term& name) { return !has_fallback(name); });
+
+  // A deploy has changed the module of a child that runs here. An owner hands no child off, so this
+  // node gives its share up until that child has moved with its state.
+  for (const RemoteSupervisor& found : found_) {
+    const SupervisorState* const sup = parts_.supervisors.find(found.name);
+    const auto is_stranded = [&](const ChildSpec& spec) {
+      const auto view = sup != nullptr && sup->local ? sup->local->find(spec.id) : std::nullopt;
+      return view && view->pid.is_pid() && lacks_class(spec);
+    };
+    if (std::ranges::any_of(found.children, is_stranded)) shared.erase(found.name);
+  }
+
+  for (RemoteSupervisor& found : found_)
+    if (shared.contains(found.name)) std::erase_if(found.children, lacks_class);
+}
+
 // A supervisor with a child that has no C++ class here, when a BEAM runs it. Who joins and has no
 // other supervisor is refused instead: it was started wrongly.
 void JoinGuard::leave_to_beams(ProcessContext& context) {
@@ -293,6 +342,7 @@ void JoinGuard::answered(ProcessContext& context) {
         sup && sup->flags.on_demand)
       found.children.push_back(sup->flags.on_demand->spec_for(atom("on_demand")));
   start_again(context);
+  leave_to_fallbacks();
   leave_to_beams(context);
   const std::string store = other_store();
   const auto verdict =

@@ -7,6 +7,7 @@
 #include "cluster/member/shared_terms.h"
 #include "otp/supervisor/start_answer.h"
 #include "otp/supervisor/start_attempt.h"
+#include "otp/term/failure_summary.h"
 #include "otp/term/reason_text.h"
 #include "otp/util/overloaded.h"
 #include "supervision/processes/activator.h"
@@ -46,11 +47,12 @@ LocalSup::~LocalSup() = default;
 void LocalSup::started(ProcessContext& context) {
   sup_->local = std::make_unique<Supervisor>(sup_->name, sup_->flags);
   sup_->local->limit_starts(parts_.settings.max_starts());
-  // Plain pointers, because both own the supervisor.
-  sup_->local->set_backs_off(
-      [&faults = parts_.faults, sup = sup_.get()](const Term& id, Instant now) {
-        return faults.backs_off(*sup, id, now);
-      });
+  // This process ends the supervisor, so it outlives the function.
+  sup_->local->set_backs_off([this](const Term& id, Instant now) {
+    const auto view = sup_->local->find(id);
+    return parts_.faults.backs_off(*sup_, id, now) ||
+           (view && fallback_starts_.has_fallback(view->spec));
+  });
   sup_->local_process = this;
   sup_->local_end = SupEndCause::stopped;
   sup_->local_box.open(context.self());
@@ -126,6 +128,7 @@ std::optional<std::pair<Term, Role>> LocalSup::identify(const Term& pid) const {
 void LocalSup::start_children(ProcessContext& context, const std::vector<MgrStart>& starts) {
   const Instant now = context.time().now;
   for (const MgrStart& start : starts) {
+    if (delegate(context, start)) continue;
     const CallId id = calls_.open(asked_by::Manager{start.spec->id});
     if (start.is_there) sup_->local->call(id, tuple(atom("restart_child"), start.spec->id), now);
     // The supervisor itself checks whether it takes significant children.
@@ -250,6 +253,7 @@ void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
     return sup_->local->start_failed(start.token, *quarantine, context.time().now);
   parts_.store.begin(child, Role::holder);
   if (host_->start(context, start, Role::holder)) return;
+  fallback_starts_.ask_about(context, *start.spec);
   auto worker = parts_.workers.resolve(start.spec->start);
   const Instant now = context.time().now;
   if (!worker) {
@@ -497,7 +501,7 @@ void LocalSup::route(ProcessContext& context, const Call& call, Need need) {
   const auto routed = [this, call](ProcessContext& own, const Route& route) {
     if (route.kind == Route::Kind::here) {
       if (releases_faults(call.request)) release_first(own, call);
-      else dispatch(own, call);
+      else if (!delegate(own, call)) dispatch(own, call);
       return perform(own);
     }
     if (route.kind == Route::Kind::wait)
@@ -521,6 +525,7 @@ void LocalSup::dispatch(ProcessContext& context, Call call) {
     if (request.is(Kind::activate)) return activator_->activate(context, from, request.id);
     if (request.is(Kind::activate_for))
       return activator_->activate_for(context, from, request.term());
+    if (request.is(Kind::fall_back)) return start_for_owner(context, call);
     if (request.is(Kind::edit_messages))
       return editor_->edit(context, from, request.id, request.argument()[1]);
     if (request.is(Kind::server_load))
@@ -608,8 +613,9 @@ void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& 
     added->keep(context);
 }
 
-// A child that has no C++ class here is started by a BEAM that may own it. Its supervisor's other
-// children then go there, too.
+// This serves where no fallback does, as beside a member of release 0.7. A child that has no C++
+// class here is started by a BEAM that may own it. Its supervisor's other children then go there
+// too.
 bool LocalSup::add_on_beam(ProcessContext& context, const Term& from, const Term& spec,
                            const ChildSpec& child) {
   if (parts_.settings.host->kind() != MemberKind::native) return false;
@@ -698,6 +704,59 @@ void LocalSup::call(ProcessContext& context, const Term& request, Answer then) {
   perform(context);
 }
 
+// ---- children that their owner declines ------------------------------------------------------
+
+bool LocalSup::delegate(ProcessContext& context, const MgrStart& start) {
+  if (!sup_->manager || !sup_->manager->fallbacks().may_decline()) return false;
+  const auto answered = [this, id = start.spec->id](ProcessContext& own, const CallResult& result) {
+    to_manager(own, [id, result](ChildManager& manager, Instant now) {
+      if (!result.ok) manager.starts().store_refused(id);
+      manager.start_done(id, result.ok ? result.value : error_answer(result.value), now);
+    });
+  };
+  return fallback_starts_.delegate(context, *start.spec,
+                                   tuple(atom("start_child"), to_wire(*start.spec)), answered);
+}
+
+bool LocalSup::delegate(ProcessContext& context, const Call& call) {
+  if (!call.request.is(Kind::add_child, Kind::start_new_child) || sup_->flags.on_demand ||
+      !sup_->manager || !sup_->manager->fallbacks().may_decline() || is_in_minority())
+    return false;
+  const auto checked = sup_->list->parse(call.request.argument());
+  const auto* const spec = std::get_if<ChildSpec>(&checked);
+
+  const auto answered = [this, caller = call.caller](ProcessContext& own,
+                                                     const CallResult& result) {
+    answer(own, caller, {.value = answer_of_member(result, true)});
+  };
+  return spec != nullptr &&
+         fallback_starts_.delegate(context, *spec, call.request.term(), answered);
+}
+
+void LocalSup::start_for_owner(ProcessContext& context, const Call& call) {
+  Call start{SupRequest::parse(call.request.argument()), call.caller};
+  const Term id = start.request.id;
+  const bool is_start = start.request.is(Kind::start_child, Kind::start_new_child, Kind::add_child);
+  if (!is_start || !fallback_starts_.accept(id, call.request.term()))
+    return answer(context, call.caller, {.value = atom("declined")});
+
+  // The code on this member defines the static children.
+  if (start.request.is(Kind::start_child))
+    start.request.spec = sup_->manager->names().static_spec(id);
+  dispatch(context, std::move(start));
+  to_manager(context,
+             [id](ChildManager& manager, Instant now) { manager.delegation_begun(id, now); });
+}
+
+void LocalSup::send_back(ProcessContext& context, const ChildSpec& spec, const Term& reason) {
+  if (!fallback_starts_.has_fallback(spec) || parts_.faults.quarantine({sup_->name, spec.id}))
+    return;
+  to_manager(context,
+             [id = spec.id, crash = failure_summary(reason)](ChildManager& manager, Instant now) {
+               manager.send_back(id, crash, now);
+             });
+}
+
 // ---- children that cannot start --------------------------------------------------------------
 
 // A restart or a deletion releases a child that does not run from its faults.
@@ -759,6 +818,8 @@ void LocalSup::tell_of_failure(ProcessContext& context, const SupFailing& child)
     report_failure(*parts_.settings.host, parts_.faults, {sup_->name, child.id}, child.reason,
                    *child.delay);
   else parts_.faults.gave_up(context, *sup_, child.id, child.reason);
+  if (const auto view = sup_->local->find(child.id); view && child.delay)
+    send_back(context, view->spec, child.reason);
 }
 
 }  // namespace supervisorring

@@ -23,6 +23,7 @@
 #include "storage/interface/dropped_states.h"
 #include "storage/interface/store.h"
 #include "supervision/processes/child_host.h"
+#include "supervision/processes/fallback_starts.h"
 #include "supervision/processes/instances.h"
 #include "supervision/processes/open_calls.h"
 #include "supervision/processes/spec_writer.h"
@@ -76,6 +77,7 @@ class LocalSup : public Process {
   void start_answered(ProcessContext&, StartToken, const NativeStartResult&);
   void exited(ProcessContext&, const Term& pid, const Term& reason);
   Instances& instances() { return *instances_; }
+  FallbackStarts& fallback_starts() { return fallback_starts_; }
   void perform(ProcessContext&);
   Term tag_of(CallId) const;  // of the request that `call` carries out, or `none`
 
@@ -86,6 +88,8 @@ class LocalSup : public Process {
   void execute(ProcessContext&, const std::vector<handoff::Command>&);
   void forget_holding(const Term& id) { parts_.store.end({sup_->name, id}, Role::holder); }
   void passivate(ProcessContext&, const Term& id, const Term& pid);
+  // The child has exceeded its intensity. It goes back to a BEAM member if one can run it.
+  void send_back(ProcessContext&, const ChildSpec&, const Term& reason);
 
   // For Instances and the Activator, in this process's context.
   void to_manager(ProcessContext&, std::function<void(ChildManager&, Instant)>);
@@ -118,6 +122,11 @@ class LocalSup : public Process {
   void route(ProcessContext&, const Call&, Need);
   void dispatch(ProcessContext&, Call);
   void carry_out(ProcessContext&, Call);
+
+  // These return false if the child is to start here.
+  bool delegate(ProcessContext&, const MgrStart&);
+  bool delegate(ProcessContext&, const Call&);
+  void start_for_owner(ProcessContext&, const Call&);
 
   void delete_child(ProcessContext&, const Call&);
   bool is_in_minority() const;
@@ -169,6 +178,7 @@ class LocalSup : public Process {
   std::uint64_t changes_told_ = 0;               // of the table, to the child manager
   std::optional<Instant> timer_at_;
 
+  FallbackStarts fallback_starts_{parts_.peers, parts_.views, *sup_};
   std::unique_ptr<ChildHost> host_;
   std::unique_ptr<Instances> instances_;
   std::unique_ptr<Activator> activator_;

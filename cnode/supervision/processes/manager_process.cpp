@@ -49,6 +49,14 @@ void ManagerProcess::started(ProcessContext& context) {
     sup_->manager->handoffs().set_native([&workers = parts_.workers](const ChildSpec& spec) {
       return has_class_for(workers, spec);
     });
+  else
+    sup_->manager->fallbacks().set_has_class([&workers = parts_.workers](const ChildSpec& spec) {
+      return has_class_for(workers, spec);
+    });
+  sup_->manager->handoffs().set_fallback(
+      [&peers = parts_.peers, name = sup_->name](const Term& node) {
+        return can_be_fallback(peers, node, name);
+      });
   sup_->router.set_awaits_state(
       [&merge = parts_.merge, name = sup_->name](const Term& id, Instant now) {
         return merge.awaits_state_of({name, id}, now);
@@ -82,6 +90,7 @@ void ManagerProcess::ended(ProcessContext& context, const Term&) {
     if (std::holds_alternative<handoff::Send>(effect)) perform_one(context, effect);
   flush(context);
   sup_->router.retry(context);
+  if (sup_->manager->fallbacks().take_news()) parts_.bypassed.own_have_changed(context);
 }
 
 void ManagerProcess::handle_message(ProcessContext& context, const Term& message) {
@@ -251,6 +260,9 @@ void ManagerProcess::activate_view(ProcessContext& context) {
   expire_list(context.time().now);
   if (sup_->list->spreads_itself() || sup_->list->is_expired()) read_list(context);
   sup_->manager->view_activated(activated_, std::move(runners), context.time().now);
+  if (sup_->manager->fallbacks().may_decline())
+    in_local(context,
+             [](LocalSup& local, ProcessContext& own) { local.fallback_starts().ask_again(own); });
 }
 
 bool ManagerProcess::ring_is_new() const {
@@ -374,6 +386,7 @@ void ManagerProcess::perform(ProcessContext& context) {
     if (!starts.empty()) start(context, std::move(starts));
   }
   flush(context);
+  if (sup_->manager->fallbacks().take_news()) parts_.bypassed.own_have_changed(context);
   sup_->router.set_proxy(parts_.views.proxy(*sup_));
   if (sup_->router.has_waiting()) sup_->router.retry(context);
   if (const auto line =
@@ -454,9 +467,8 @@ void ManagerProcess::perform_one(ProcessContext& context, MgrEffect& effect) {
                     : parts_.settings.host->unkeep(key);
   }
   if (auto* e = std::get_if<MgrPinned>(&effect)) return pinned(*e);
-  if (auto* e = std::get_if<MgrFailing>(&effect))
-    return report_failure(*parts_.settings.host, parts_.faults, {sup_->name, e->id}, e->reason,
-                          e->delay);
+  if (auto* e = std::get_if<MgrFailing>(&effect)) return start_failed(context, *e);
+  if (std::holds_alternative<MgrRenewView>(effect)) return parts_.views.renew(context, sup_->name);
   if (auto* e = std::get_if<MgrDelete>(&effect))
     return in_local(context, [id = e->id](LocalSup& local, ProcessContext& ctx) {
       local.call(ctx, tuple(atom("delete_child"), id), [](ProcessContext&, const Term&) {});
@@ -468,6 +480,21 @@ void ManagerProcess::perform_one(ProcessContext& context, MgrEffect& effect) {
   if (auto* e = std::get_if<MgrReport>(&effect))
     return context.log(e->level == SupReport::Level::error ? LogLevel::error : LogLevel::notice,
                        e->text);
+}
+
+void ManagerProcess::start_failed(ProcessContext& context, const MgrFailing& child) {
+  report_failure(*parts_.settings.host, parts_.faults, {sup_->name, child.id}, child.reason,
+                 child.delay);
+
+  const auto failing = sup_->manager->starts().failing_start(child.id);
+  const SharedSpec spec = sup_->manager->names().spec_of(child.id);
+  // A start that has failed on a fallback is only tried again.
+  if (!failing || !failing->exceeds_intensity || !spec ||
+      !sup_->manager->fallbacks().reason_to_decline(*spec).is_nil())
+    return;
+  in_local(context, [spec, reason = child.reason](LocalSup& local, ProcessContext& own) {
+    local.send_back(own, *spec, reason);
+  });
 }
 
 void ManagerProcess::pinned(const MgrPinned& child) {

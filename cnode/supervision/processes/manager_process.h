@@ -20,6 +20,7 @@
 #include "placement/membership/cluster_merge.h"
 #include "placement/membership/connected_nodes.h"
 #include "placement/membership/view_driver.h"
+#include "placement/owners/bypassed_owners.h"
 #include "placement/owners/child_faults.h"
 #include "placement/owners/draining.h"
 #include "placement/owners/owner_resolver.h"
@@ -55,6 +56,7 @@ class ManagerProcess : public Process {
     MoveRate& move_rate;
     const NativeRuntime& native;
     ClusterMerge& merge;
+    BypassedOwners& bypassed;
   };
   ManagerProcess(const Parts& parts, std::shared_ptr<SupervisorState> sup)
       : parts_(parts), sup_(std::move(sup)) {}
@@ -92,6 +94,7 @@ class ManagerProcess : public Process {
   void perform_one(ProcessContext&, MgrEffect&);
   void queue_step(ProcessContext&, const handoff::Send&);
   void flush(ProcessContext&);
+  void start_failed(ProcessContext&, const MgrFailing&);
   void pinned(const MgrPinned&);
   void start(ProcessContext&, std::vector<MgrStart>);
   void stop(ProcessContext&, const Term& id);

@@ -22,6 +22,7 @@
 #include "placement/membership/electorate_topic.h"
 #include "placement/membership/policy_agreement.h"
 #include "placement/membership/view_driver.h"
+#include "placement/owners/bypassed_owners.h"
 #include "placement/owners/child_faults.h"
 #include "placement/owners/draining.h"
 #include "placement/owners/local_children.h"
@@ -59,6 +60,7 @@ struct SupervisionState {
     faults.connect(stores);
     topics.insert(topics.begin(), &clocks);
     topics.push_back(&policy);
+    topics.push_back(&bypassed);
     topics.push_back(&links);
     topics.push_back(&dispatcher);
     topics.push_back(&dispatcher.census());
@@ -92,6 +94,7 @@ struct SupervisionState {
   std::optional<DatabaseWatch> database_watch;
   ClusterMerge merge{views, stores.records, stores.checkpoints, peer_box};
   PolicyAgreement policy{settings, peers, views, stores};
+  BypassedOwners bypassed{settings, supervisors};
   LinkWatch links{settings, peers, views, stores};
   Availability availability{ring, views, connected, stores, links};
   // They are not owned. A member has to hear of the views before it hears of the maps.

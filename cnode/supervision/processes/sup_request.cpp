@@ -48,6 +48,7 @@ SupRequest SupRequest::parse(const Term& term) {
   if (request.term().is_atom("which_children")) request.kind = Kind::which_children;
   if (request.term().is_atom("count_children")) request.kind = Kind::count_children;
   if (request.term().is_tagged("activate_for", 4)) request.kind = Kind::activate_for;
+  if (request.term().is_tagged("fall_back", 5)) request.kind = Kind::fall_back;
   const RequestForm* const form = form_of(request.term());
   if (form == nullptr) return request;
 

@@ -25,6 +25,7 @@ struct SupRequest {
     count_children,
     activate,
     activate_for,
+    fall_back,  // one of the first three, from an owner that declines the child
     edit_messages,
     server_load,
     other,

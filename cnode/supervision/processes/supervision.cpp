@@ -167,9 +167,10 @@ std::unique_ptr<Process> Supervision::local_sup(std::shared_ptr<SupervisorState>
 std::unique_ptr<Process> Supervision::manager(std::shared_ptr<SupervisorState> sup) {
   SupervisionState& all = *state_;
   const ManagerProcess::Parts parts{
-      all.ring,     all.settings,  all.peers,     all.views,        all.resolver,
-      all.draining, all.connected, all.faults,    all.stores.store, all.stores.children,
-      all.dropped,  all.workers,   all.move_rate, all.native,       all.merge};
+      all.ring,         all.settings,        all.peers,     all.views,
+      all.resolver,     all.draining,        all.connected, all.faults,
+      all.stores.store, all.stores.children, all.dropped,   all.workers,
+      all.move_rate,    all.native,          all.merge,     all.bypassed};
   return std::make_unique<ManagerProcess>(parts, std::move(sup));
 }
 

@@ -158,7 +158,7 @@ a_node_that_lacks_a_module_stays_out(_Config) ->
     await_running(Beam, Ids, [Beam]),
     ?assert(length(string:split(ring_cluster:log(Program), "\n", all)) < 20).
 
-%% Whatever its id. The C node goes on, and takes its share again when they are deleted.
+%% Whatever its id. The C node stays an owner, for the children that it can run.
 a_child_without_a_class_is_left_to_the_beams(_Config) ->
     [#{node := Beam} = Dev] = members(["class"]),
     start([Dev]),
@@ -173,8 +173,8 @@ a_child_without_a_class_is_left_to_the_beams(_Config) ->
     Ids = lists:seq(1, 30),
     Started = in(Dev, fun() -> [supervisorring:start_child(?SUP, spec(Id)) || Id <- Ids] end),
     ?assertEqual([], [Answer || Answer <- Started, not is_started(Answer)]),
-    eventually(Dev, State, {[Beam, Cpp], [{Cpp, no_supervisor}]}, ?SETTLE_MS),
     await_running(Dev, Ids, [Dev]),
+    ?assertEqual({[Beam, Cpp], []}, in(Dev, State)),
     %% From C++, too, they are called by their ids.
     ?assertEqual(7, in(Dev, fun() ->
         erpc:call(Cpp, supervisorring, call, [?SUP, 7, hello, 5000])
@@ -183,4 +183,4 @@ a_child_without_a_class_is_left_to_the_beams(_Config) ->
          ok = supervisorring:terminate_child(?SUP, Id),
          supervisorring:delete_child(?SUP, Id)
      end) || Id <- Ids],
-    eventually(Dev, State, {[Beam, Cpp], []}, ?SETTLE_MS).
+    eventually(Dev, fun() -> supervisorring:which_children(?SUP) end, [], ?SETTLE_MS).

@@ -31,9 +31,11 @@ class OwnDeclarations : public testing::Test {
   OpenHandoffs open{atom("a"), handoff::Number{1}};
   Holders holders{members, effects};
   Retries retries{effects};
+  Fallbacks fallbacks;
   ChildStarts starts{
-      {status, members, children, names, open, declarations, holders, retries, effects}};
-  Declarations declarations{{status, members, children, names, open, starts, holders, effects}};
+      {status, members, children, names, open, declarations, fallbacks, holders, retries, effects}};
+  Declarations declarations{
+      {status, members, children, names, open, starts, fallbacks, holders, effects}};
 };
 
 TEST_F(OwnDeclarations, EveryMemberGetsOneAndALongOneComesInParts) {

@@ -147,8 +147,8 @@ TEST_F(JoinGuardOverErpc, TakesMembersOfOursByWhatTheyAnnounced) {
   EXPECT_TRUE(net.logged("d@h", "this node runs no children: it was given no --supervisor"));
 }
 
-// One child that somebody adds in Elixir ends this node's part in no other supervisor.
-TEST_F(JoinGuardOverErpc, LeavesASupervisorToBeamsWhoseChildHasNoClassHere) {
+// One child that somebody adds in Elixir ends this node's part in no supervisor.
+TEST_F(JoinGuardOverErpc, KeepsASupervisorOneOfWhoseChildrenHasNoClassHere) {
   std::vector<ChildSpec> children = counters(20), others;
   const auto only_there =
       check_child_spec(T("{d, {nobody_here, start_link, []}, permanent, 5000, worker, [m]}"), {});
@@ -170,11 +170,9 @@ TEST_F(JoinGuardOverErpc, LeavesASupervisorToBeamsWhoseChildHasNoClassHere) {
   };
   ASSERT_TRUE(eventually([&] { return run_here("Elixir.S") > 0 && run_here("Elixir.R") > 0; }));
   EXPECT_TRUE(may_join("a@h", {kB}));
-  EXPECT_TRUE(eventually([&] { return run_here("Elixir.S") == 0; }));
+  EXPECT_FALSE(eventually([&] { return run_here("Elixir.S") == 0; }));
   EXPECT_GT(run_here("Elixir.R"), 0u);
-  EXPECT_TRUE(net.logged("a@h",
-                         "supervisor 'Elixir.S': its children are left to the BEAM nodes: there is "
-                         "no C++ class here (--workers) for nobody_here for the child d"));
+  EXPECT_FALSE(net.logged("a@h", "its children are left to the BEAM nodes"));
 }
 
 TEST_F(JoinGuardOverErpc, SaysThatOthersRunTheShareOfAMemberThatDoesNotRunASupervisor) {

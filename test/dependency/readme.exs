@@ -51,8 +51,8 @@ assert Terminal.type(dev1, counters) == promised.(counters)
 File.write!("counter.cpp", counter_class)
 cpp1 = Terminal.open(counter_node)
 Terminal.await(cpp1, "listens on")
-owner = ":supervisorring.find(Counters, :heat)"
-reads_21_on = &~s[#{owner} == :"#{&1}@127.0.0.1" and GenServer.call({:heat, #{owner}}, :get) == 21]
+owner = ":supervisorring.find(Counters, :rain)"
+reads_21_on = &~s[#{owner} == :"#{&1}@127.0.0.1" and GenServer.call({:rain, #{owner}}, :get) == 21]
 Terminal.eventually(dev1, reads_21_on.("cpp1"))
 Terminal.run("ringnode leave --name cpp1@127.0.0.1")
 Terminal.await(cpp1, :exit)

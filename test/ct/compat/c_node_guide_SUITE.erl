@@ -14,7 +14,7 @@ suite() -> [{timetrap, {seconds, 90}}].
 
 all() ->
     [with_legacy_nodes, with_this_application, a_legacy_node_adds_a_c_node_that_came_first,
-     a_c_node_stays_out_without_the_definition].
+     a_c_node_stays_out_without_the_definition, the_examples_reach_the_c_node_on_every_otp].
 
 init_per_suite(Config) ->
     Dir = proplists:get_value(priv_dir, Config),
@@ -37,9 +37,17 @@ follow(Kind, Config) ->
     Old = member(Kind, "dev1", 1, [], Config),
     eval(Old, Before),
     start_meters(Old),
-    #{node := Cpp} = CNode = c_node(c_node_name(Old), fun(Flags) -> Flags end, Config),
-    await_places(Old, [total, gas | ?IDS], CNode),
+
+    %% The guide's own names decide where its child runs, on every OTP.
+    First = c_node("cpp1", fun(Flags) -> Flags end, Config),
+    await_places(Old, [total, heat | ?IDS], First),
+    ?assertEqual(node_name("cpp1"), in(Old, fun() -> supervisorring:find(?SUP, heat) end)),
     eval(Old, After),
+    ring_cluster:signal(First, "TERM"),
+    ?assertEqual(0, ring_cluster:await_exit(First, 20000)),
+
+    #{node := Cpp} = CNode = c_node(c_node_name(Old), fun(Flags) -> Flags end, Config),
+    await_places(Old, [total, heat | ?IDS], CNode),
     ?assertEqual([2], tick(Old, ?IDS)),
     ?assertEqual([1], tick(Old, [total])),
     ?assertEqual({error, {no_beam, Cpp}},
@@ -54,7 +62,7 @@ follow(Kind, Config) ->
         Argument
     end,
     eventually(New, Step, 2, 15000),
-    await_places(New, [total, gas | ?IDS], CNode),
+    await_places(New, [total, heat | ?IDS], CNode),
     ?assertEqual([3], tick(New, [total])),
     Spec = in(New, fun() -> 'Elixir.Meter':spec(water, 1) end),
     ?assertMatch({ok, _}, in(New, fun() -> dropin_kit:ask(Cpp, start_child, [?SUP, Spec]) end)),
@@ -88,6 +96,21 @@ a_c_node_stays_out_without_the_definition(Config) ->
     CNode = c_node("cpp2", fun(Flags) -> lists:map(Advised, Flags) end, Config),
     await_places(Legacy, [total | ?IDS], CNode),
     ?assertEqual([3], tick(Legacy, ?IDS)).
+
+%% OTP 26 has changed the external form of atoms, and with it the hash of a key.
+the_examples_reach_the_c_node_on_every_otp(_Config) ->
+    [Cpp, _] = Nodes = [node_name("cpp1"), node_name("dev1")],
+    Points = lists:sort(supervisorring_ring:positions(Nodes)),
+    Owner = fun(Page, Format) ->
+        {ok, Text} = file:read_file(filename:join(ring_cluster:root(), Page)),
+        {match, [Sup, Id]} = re:run(Text, "find\\((\\w+), :(\\w+)\\)",
+                                    [{capture, all_but_first, list}]),
+        Key = {list_to_atom("Elixir." ++ Sup), list_to_atom(Id)},
+        Position = supervisorring_ring:position(supervisorring_key:digest(Key, Format)),
+        element(2, hd([Point || {At, _} = Point <- Points, At >= Position] ++ Points))
+    end,
+    [?assertEqual(Cpp, Owner(Page, Format), {Page, Format})
+     || Page <- ["README.md", "guides/adding-a-c-node.md"], Format <- [25, 26]].
 
 %% The guide
 

@@ -115,6 +115,11 @@ case ${1:-} in
       cli supervisor "$built" "$workers"
       exit
     fi
+    if [ "${CLASS:-}" = newcomers ]; then
+      workers=$(compile_workers "$built" counter)
+      cli newcomers "$built" "$workers"
+      exit
+    fi
     require_store chaos
     CHAOS_CLIENT=$(realpath -m "${BUILD:-$root/_build/release}/test/chaos_client")
     export CHAOS_CLIENT

@@ -3,7 +3,9 @@ defmodule Chaos.CLI do
   alias Chaos.{Checker, Child, Coverage, History, Journal, Operation, Report, Schedule, Upgrade}
   alias Chaos.Deploys.{Platform, Release}
   alias Chaos.Scenarios
-  alias Chaos.Supervisor.{Judge, Plan}
+
+  # These classes have a plan, a driver and a judge of their own.
+  @classes %{"supervisor" => Chaos.Supervisor, "newcomers" => Chaos.Newcomers}
 
   def main(["chaos", checkout, workers]) do
     build = %{checkout: checkout, workers: workers}
@@ -19,14 +21,14 @@ defmodule Chaos.CLI do
     finish(results)
   end
 
-  def main(["supervisor", checkout, workers]) do
+  def main([class, checkout, workers]) when is_map_key(@classes, class) do
     build = %{checkout: checkout, workers: workers}
     choose("STORE", [:embedded])
-    events = choose("EVENTS", Plan.events())
+    events = choose("EVENTS", part(class, Plan).events())
 
     seeds()
-    |> Enum.map(&Plan.draw(&1, events))
-    |> run_all(build, build, &run_supervisor/1)
+    |> Enum.map(&part(class, Plan).draw(&1, events))
+    |> run_all(build, build, &run_class(class, &1))
     |> finish()
   end
 
@@ -128,17 +130,19 @@ defmodule Chaos.CLI do
     end
   end
 
-  defp run_supervisor(plan) do
-    directory = prepare("supervisor-#{plan.seed}", plan)
-    {output, status} = isolate(directory, Chaos.Supervisor.Driver, 600, "")
+  defp part(class, name), do: Module.concat(@classes[class], name)
+
+  defp run_class(class, plan) do
+    directory = prepare("#{class}-#{plan.seed}", plan)
+    {output, status} = isolate(directory, part(class, Driver), 600, "")
     [%{plan: plan} | _] = records = Journal.read(directory)
     last = List.last(records)
     crash = if status == 0, do: [], else: [{"The driver failed.", %{at: last.at, status: status}}]
-    findings = Judge.history(records) ++ crash
+    findings = part(class, Judge).history(records) ++ crash
 
     upsets = Enum.count(records, &(&1.type == :upset))
     seconds = div(last.at - plan.began, 1_000_000)
-    title = "#{Plan.title(plan)}; #{upsets} steps excused, #{seconds} s\n"
+    title = "#{part(class, Plan).title(plan)}; #{upsets} steps excused, #{seconds} s\n"
 
     lines =
       for {text, record} <- findings,

@@ -1,0 +1,33 @@
+// The C++ classes for some start functions of ported_child.erl.
+#include <supervisorring/actor.h>
+
+#include <memory>
+#include <string>
+
+using namespace supervisorring;
+
+// It has no save_state(), and crashes at any other request.
+class Partial : public GenServer {
+ public:
+  CallReaction handle_call(const Term& request, const From& from) override {
+    if (request.is_tagged("set", 2)) value_ = request[1];
+    else if (!request.is_atom("get")) return GenServer::handle_call(request, from);
+    return reply(value_);
+  }
+
+ private:
+  Term value_ = integer(0);
+};
+
+struct Picky : Actor<Picky> {
+  int get() const { return static_cast<int>(text.size()); }
+  void set(const std::string& given) { text = given; }
+
+  std::string text;
+};
+SR_HANDLERS(Picky, get, set);
+
+SUPERVISORRING_WORKERS(registry) {
+  registry.add("ported_child", "partial", [] { return std::make_unique<Partial>(); });
+  registry.add("ported_child", "picky", [] { return std::make_unique<Picky>(); });
+}

@@ -72,7 +72,7 @@ defmodule Chaos.Newcomers.Driver do
         up?(plan, member) and ready?(plan, member) -> :ok
         # One that listens on the wrong address joins through its own connections.
         is_late and up?(plan, member) and not is_map(Cluster.status(member)) -> :ok
-        is_late and File.read!("#{member}.log") =~ ~r/warning|error|ringnode:/ -> :ok
+        is_late and has_given_reason?(member) -> :ok
         true -> Cluster.status(member)
       end
     end)
@@ -144,6 +144,11 @@ defmodule Chaos.Newcomers.Driver do
            do: {:ok, ids}
     end)
   end
+
+  # A C node refuses a flag before it has a log level, with a line that begins with its name.
+  defp has_given_reason?(member),
+    do:
+      File.read!("#{member}.log") =~ ~r/warning|error|ringnode:|^\S+ #{Member.node_name(member)}: /m
 
   defp up?(plan, member) do
     Enum.all?(plan.residents, fn resident ->

@@ -76,7 +76,7 @@ defmodule Chaos.Newcomers.Plan do
     force: true,
     join_timeout: "1s",
     tick_time: 4,
-    max_message: "1MiB",
+    max_message: "64MiB",
     top_intensity: "0/1",
     published: true,
     epmd_port: 1,
@@ -84,6 +84,9 @@ defmodule Chaos.Newcomers.Plan do
   ]
 
   @classes [:missing, :outdated, :refuses, :crashes]
+
+  # With these, a node ends its own children.
+  @lossy [class: :crashes, leave_timeout: "0s", leave_timeout_ms: 0, lease_ms: 0, tick_time: 4]
 
   def events, do: [:stop, :visit, :cut, :pause, :disconnect, :ran_alone]
 
@@ -104,10 +107,7 @@ defmodule Chaos.Newcomers.Plan do
   end
 
   @doc "Tells whether the children that have moved to the newcomer may lose their states."
-  def lossy?(%{fate: fate, mistake: mistake}) do
-    fate not in [:stop, :disconnect] or
-      mistake in [class: :crashes, leave_timeout: "0s", leave_timeout_ms: 0, tick_time: 4]
-  end
+  def lossy?(round), do: round.fate not in [:stop, :disconnect] or round.mistake in @lossy
 
   # The names of the BEAMs sort before those of the residents. A C node is never alone, since it has
   # its supervisor from the ring.

@@ -144,10 +144,13 @@ may_migrate(Module, Modules) ->
 %% history, so a child's migrate/2 also stands in for its conflict/2.
 -spec conflict_or_migrate(module(), Child :: tuple(), Other :: pid(), Kept :: pid()) -> term().
 conflict_or_migrate(Module, Child, Other, Kept) ->
-    Result = has_conflict(Module) andalso {ok, Module:conflict(Child, Other, Kept)},
-    case Result =:= false orelse Result =:= {ok, ran(none)} of
-        false -> element(2, Result);
-        true -> migrate_if_any(Module, Child, Other, Kept)
+    Result = case has_conflict(Module) of
+                 true -> Module:conflict(Child, Other, Kept);
+                 false -> ran(none)
+             end,
+    case Result =:= ran(none) of
+        true -> migrate_if_any(Module, Child, Other, Kept);
+        false -> Result
     end.
 
 %% Here `Kept' has the longer history.

@@ -82,12 +82,20 @@ std::optional<ClusterClaims::OtherCluster> ClusterClaims::oldest_that_serves() c
   return oldest;
 }
 
-bool ClusterClaims::is_offered_states() const {
-  return std::ranges::any_of(foreign_, [this](const Term& node) {
-    const auto theirs = claims_.find(node);
-    return theirs != claims_.end() && theirs->second.cluster > claim().cluster &&
-           theirs->second.stage == ClusterClaim::Stage::yields;
+// A younger member may have learnt of this one first, and yield before it counts as up here.
+bool ClusterClaims::expects_states() const {
+  using enum ClusterClaim::Stage;
+  const ClusterClaim own = claim();
+  return std::ranges::any_of(claims_, [&](const auto& each) {
+    const auto& [node, theirs] = each;
+    if (own.cluster == ClusterId::none || theirs.cluster <= own.cluster) return false;
+    return theirs.stage == yields || (own.stage == serves && foreign_.contains(node));
   });
+}
+
+bool ClusterClaims::knows_other_cluster() const {
+  return std::ranges::any_of(
+      nodes(), [this](const Term& node) { return kinship_of(node) == Kinship::foreign; });
 }
 
 bool ClusterClaims::has_serving_sibling() const {

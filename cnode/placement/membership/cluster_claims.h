@@ -52,8 +52,9 @@ class ClusterClaims {
   std::optional<OtherCluster> oldest_that_serves() const;
   // Returns the cluster to which this member has to yield, if there is one.
   std::optional<OtherCluster> older_cluster() const;
-  // These two ask about the members that are up.
-  bool is_offered_states() const;
+  // ViewDriver describes these.
+  bool expects_states() const;
+  bool knows_other_cluster() const;
   bool has_serving_sibling() const;
 
  private:

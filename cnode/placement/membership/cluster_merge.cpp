@@ -14,13 +14,17 @@ constexpr Duration kLongestIntake = std::chrono::seconds(60);
 }  // namespace
 
 void ClusterMerge::follow_intake(Instant now) {
-  if (views_.is_offered_states() == intake_.has_value()) return;
+  if (views_.expects_states() == intake_.has_value()) return;
   if (intake_) intake_.reset();
   else intake_ = Intake{now, records_.replica().clock()};
   states_.forget_imports();
 }
 
 bool ClusterMerge::awaits_state_of(const ChildKey& child, Instant now) {
+  if (!views_.knows_other_cluster()) return false;
+  // This member yields at its next tick, and the older cluster may have the state.
+  if (phase_ == Phase::apart && views_.older_cluster()) return true;
+
   follow_intake(now);
   return intake_ && now - intake_->since < kLongestIntake &&
          !states_.has_state_within(child, intake_->own);

@@ -7,7 +7,7 @@
 //     offers, it goes on in its own.
 //   - Once it yields, it holds no child and shares its records with nobody. It offers them when the
 //     other members of its cluster have stopped serving too.
-//   - Meanwhile, the older cluster starts no child whose state may be on its way.
+//   - Once they have met, neither cluster starts a child whose state the other may have.
 //   - It erases its records only when all have committed in the older cluster, and are on the disk
 //     of the member that has taken them.
 //
@@ -27,7 +27,7 @@ class ClusterMerge final : public PeerTopic {
   ForeignStates& states() { return states_; }
   const ForeignStates& states() const { return states_; }
 
-  // Tells whether a younger cluster may yet bring the child's state, or a later version of it.
+  // Tells whether another cluster may yet bring the child's state, or a later version of it.
   bool awaits_state_of(const ChildKey&, Instant now);
 
   std::optional<Term::Pair> entry() const override;

@@ -116,8 +116,10 @@ class ViewDriver final : public PeerTopic, public CurrentView {
     return claims_.older_cluster();
   }
   bool is_yielding() const { return claims_.is_yielding(); }
-  // Tells whether a member of a younger cluster is up and yields, so that its states are to come.
-  bool is_offered_states() const { return claims_.is_offered_states(); }
+  // Tells whether a member of a younger cluster yields or is about to, so its states are to come.
+  bool expects_states() const { return claims_.expects_states(); }
+  // Tells whether a member of another cluster is connected, whether it is up or not.
+  bool knows_other_cluster() const { return claims_.knows_other_cluster(); }
   // Tells whether another member of this cluster is up and still serves.
   bool has_serving_sibling() const { return claims_.has_serving_sibling(); }
   // These are for ClusterMerge.

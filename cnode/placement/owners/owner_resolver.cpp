@@ -419,14 +419,17 @@ void OwnerResolver::tell_host(SupervisorState& sup) {
   if (owners.previous) return;  // the predecessor has told it
   const Term key = tuple(atom("owners"), sup.name);
   // Requests find their way from any member, so callers may go by gossip until the view follows.
-  const View* const view = views_.view();
+  // But gossip may soon list a member of another cluster, which would serve them from its store.
+  const bool trusts_gossip = !views_.knows_other_cluster();
+  const View* const view = trusts_gossip ? views_.view() : nullptr;
   const bool lags = view && std::ranges::any_of(ring_.up(), [&](const Term& node) {
                       return !view->find(node) && !views_.stays_out(node);
                     });
   if (lags && owners.told_kind == Owners::Told::listed && !ring_.minority()) return;
   const bool is_gone = view && view->members.size() > ring_.up().size() && !ring_.leaving();
   const auto ring = lags || is_gone ? eligible_ring(sup) : ring_of(sup);
-  if (owners.who.set.is_all() && (ring == ring_.ring() || sorted_members(*ring) == ring_.up())) {
+  if (trusts_gossip && owners.who.set.is_all() &&
+      (ring == ring_.ring() || sorted_members(*ring) == ring_.up())) {
     if (owners.told_kind != Owners::Told::all) settings_.host->owners_are(sup.name, atom("all"));
     any_set(sup) ? settings_.host->keep(key, atom("all")) : settings_.host->unkeep(key);
     owners.told_kind = Owners::Told::all;

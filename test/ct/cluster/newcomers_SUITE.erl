@@ -20,7 +20,7 @@ all() ->
      a_slow_start_answers_no_caller_by_name, migrate_may_call_the_new_instance_by_name,
      migrate_may_call_a_c_child_by_name, the_longer_history_survives_with_a_childs_migrate,
      a_c_node_learns_the_policy, a_ring_changes_its_policy_by_restarts,
-     a_merge_resets_no_busy_server].
+     a_merge_resets_no_busy_server, a_merge_keeps_rows_that_differ].
 
 %% Porting
 
@@ -154,18 +154,43 @@ a_merge_resets_no_busy_server(Config) ->
     [#{node := Older} = Old] = embedded_kit:ring(["x"], Readme),
     [New] = embedded_kit:ring(["a"], Readme),
     embedded_kit:restore(New, lists:seq(1, 5000), 1, [], Config),
-    Ids = [{busy, N} || N <- lists:seq(1, 20)],
-    [10 = embedded_kit:call(New, Id, {add, 10}) || Id <- Ids],
+    Busy = [{Member, keep_adding(Member)} || Member <- [Old, New]],
 
-    Add = fun(Id) -> fun() -> supervisorring:call(pool, Id, {add, 1}) end end,
-    Callers = in(New, fun() -> [spawn(fun() -> repeat(Add(Id), []) end) || Id <- Ids] end),
     true = in(New, fun() -> net_kernel:connect_node(Older) end),
     server_kit:await_owners(New, pool, ["a", "x"]),
     Cluster = voters_kit:status(Old, cluster),
     eventually(fun() -> voters_kit:status(New, cluster) end, Cluster, 30000),
 
-    ?assertEqual(11, lists:min(replies(New, Callers))),
+    ?assertEqual([11, 11], [lists:min(replies(Member, Callers)) || {Member, Callers} <- Busy]),
     ?assertEqual(false, voters_kit:status(Old, displaced)).
+
+%% Returns the callers of servers that have counted to 10, and that only this member knows.
+keep_adding(#{node := Node} = Member) ->
+    Ids = [{Node, N} || N <- lists:seq(1, 20)],
+    [10 = embedded_kit:call(Member, Id, {add, 10}) || Id <- Ids],
+
+    Add = fun(Id) -> fun() -> supervisorring:call(pool, Id, {add, 1}) end end,
+    in(Member, fun() -> [spawn(fun() -> repeat(Add(Id), []) end) || Id <- Ids] end).
+
+%% A cast leaves no reply in the record, so the two records differ only in their rows.
+a_merge_keeps_rows_that_differ(_Config) ->
+    Id = {pool, board},
+    Get = fun() -> supervisorring:call(pool, Id, {rows, [{get, scores, 1}]}, 30000) end,
+    Alone = fun(Name) ->
+        Beam = ring_cluster:start_dropin(Name, (?QUORUM)#{join => connected}),
+        server_kit:supervise(Beam, [{name, pool}, {on_demand, scripted_server}]),
+        server_kit:await_owners(Beam, pool, [Name]),
+        Put = {run, [{row, {put, scores, 1, Name}}]},
+        in(Beam, fun() -> supervisorring:cast(pool, Id, Put) end),
+        eventually(Beam, Get, [Name], 10000),
+        Beam
+    end,
+    #{node := Older} = Old = Alone("x"),
+
+    true = in(Alone("a"), fun() -> net_kernel:connect_node(Older) end),
+    server_kit:await_owners(Old, pool, ["a", "x"]),
+    eventually(fun() -> voters_kit:status(Old, displaced) end, true, 10000),
+    ?assertEqual(["x"], in(Old, Get)).
 
 %% The policy
 

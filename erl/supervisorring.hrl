@@ -12,6 +12,9 @@
 -define(OWES_KEY, supervisorring_owes_replies). % `true' in a suspended server with deferred calls
 -define(CASTS_KEY, supervisorring_casts).       % {Child, QueuedCasts} in a server that shuts down
 
+%% Tells a handoff that another function of the user has run than the one that it called.
+-define(RAN(Function), {'$supervisorring_ran', Function}).
+
 %% The pause of a server waits this long for deferred replies, as in
 %% cnode/worker/child/native_child.cpp.
 -define(DEFERRED_GRACE_MS, 500).

@@ -6,6 +6,8 @@
 -module(supervisorring_plain).
 -behaviour(supervisorring).
 
+-include("../supervisorring.hrl").
+
 -export([child_spec/1, start_link/1, init/1, migrate/3, conflict/3]).
 %% The defaults of `use Supervisorring'.
 -export([default_migrate/3, default_conflict/4, on_definition/6]).
@@ -69,7 +71,7 @@ default_conflict(Module, Child, Other, Kept) ->
     put(?MODULE, conflict),
     Result = Module:migrate(Child, Other, Kept),
     case erase(?MODULE) of
-        conflict -> ran(migrate);
+        conflict -> ?RAN(migrate);
         undefined -> Result
     end.
 
@@ -90,25 +92,22 @@ ask_module({_Id, _Type, [Module]}, Function, Pids) ->
     case erlang:function_exported(Module, Function, 2) of
         true -> apply(Module, Function, Pids);
         false when Loaded =/= {module, Module} -> without_module(Module, Function, Pids);
-        false -> is_server(Module) orelse tell_once(Module, Function), ran(none)
+        false -> is_server(Module) orelse tell_once(Module, Function), ?RAN(none)
     end;
-ask_module(_Child, _Function, _Pids) -> ran(none).
+ask_module(_Child, _Function, _Pids) -> ?RAN(none).
 
 %% A C++ child has save_state() instead of a module. But the module of a running process is only
 %% being compiled, so its handoff has to fail and keep the state.
 without_module(Module, Function, Pids) ->
     case [Pid || Pid <- Pids, node(Pid) =:= node(),
                  {Of, _, _} <- [proc_lib:initial_call(Pid)], Of =:= Module] of
-        [] -> ran(none);
+        [] -> ?RAN(none);
         [_ | _] -> apply(Module, Function, Pids)
     end.
 
 %% Its state travels through the store.
 is_server(Module) ->
     lists:member({behaviour, [supervisorring_server]}, Module:module_info(attributes)).
-
-%% Tells the handoff that another function of the user has run than the one that it called.
-ran(Function) -> {'$supervisorring_ran', Function}.
 
 %% Many children have no state to speak of. For those that have, this is the only hint.
 tell_once(Module, migrate) ->

@@ -146,9 +146,9 @@ may_migrate(Module, Modules) ->
 conflict_or_migrate(Module, Child, Other, Kept) ->
     Result = case has_conflict(Module) of
                  true -> Module:conflict(Child, Other, Kept);
-                 false -> ran(none)
+                 false -> ?RAN(none)
              end,
-    case Result =:= ran(none) of
+    case Result =:= ?RAN(none) of
         true -> migrate_if_any(Module, Child, Other, Kept);
         false -> Result
     end.
@@ -159,7 +159,7 @@ conflict_or_keep(Module, Child, Other, Kept) ->
     case {has_conflict(Module), has_migrate(Module, 3)} of
         {true, _} -> Module:conflict(Child, Other, Kept);
         {false, true} -> migrate_from_kept(Module, Child, Other, Kept);
-        {false, false} -> ran(none)
+        {false, false} -> ?RAN(none)
     end.
 
 %% The default conflict/3 only calls migrate/3, if that is the user's.
@@ -172,11 +172,9 @@ defaults(Module) ->
 
 migrate_if_any(Module, {_Id, _Type, Modules} = Child, Other, Kept) ->
     case may_migrate(Module, Modules) of
-        true -> _ = Module:migrate(Child, Other, Kept), ran(migrate);
-        false -> ran(none)
+        true -> _ = Module:migrate(Child, Other, Kept), ?RAN(migrate);
+        false -> ?RAN(none)
     end.
-
-ran(Function) -> {'$supervisorring_ran', Function}.
 
 %% A migrate function may merge the old state into the new one, so what `Other' has afterwards is
 %% brought back. If `Other' fails, `Kept' goes on without it.
@@ -191,7 +189,7 @@ migrate_from_kept(Module, Child, Other, Kept) ->
             logger:warning("supervisorring: migrate/3 failed in the merge of child ~tP: ~tP",
                            [element(1, Child), 10, {Class, Reason}, 20])
     end,
-    ran(none).
+    ?RAN(none).
 
 has_migrate(Module, Arity) ->
     _ = code:ensure_loaded(Module),
@@ -244,7 +242,7 @@ runner({Module, Function, Args}, Event) ->
 %% missing may.
 apply_callback(Module, Function, Args) ->
     try call(Module, Function, Args) of
-        {'$supervisorring_ran', Ran} -> {ok, Ran};
+        ?RAN(Ran) -> {ok, Ran};
         _ -> {ok, callback(Function)}
     catch
         error:undef:Stack ->

@@ -68,8 +68,7 @@ Term servers_of(const SupervisionState& state, const SupervisorState& sup, Insta
 Term tie_breaker_of(const Voters& voters) {
   const NodeSet& set = voters.changing() ? voters.previous : voters.current;
   const Term& named = voters.changing() ? voters.previous_tie_breaker : voters.tie_breaker;
-  if (set.empty()) return atom("none");
-  return named.is_nil() ? *set.begin() : named;
+  return set.empty() ? atom("none") : tie_holder(set, named);
 }
 
 Term sent_back_of(const SupervisionState& state, const SupervisorState& sup) {

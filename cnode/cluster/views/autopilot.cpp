@@ -18,7 +18,7 @@ void swap_names(Voters& voters, const Term& one, const Term& other) {
   };
   const auto swap_in = [&](NodeSet& set, Term& tie_breaker) {
     if (set.empty()) return;
-    tie_breaker = swapped(tie_breaker.is_nil() ? *set.begin() : tie_breaker);
+    tie_breaker = swapped(tie_holder(set, tie_breaker));
     for (const Term& name : std::exchange(set, {})) set.insert(swapped(name));
     if (tie_breaker == *set.begin()) tie_breaker = Term();
   };
@@ -99,7 +99,7 @@ Term wanted_tie_breaker(const Voters& before, const NodeSet& next, const Intenti
                         const Staying& staying) {
   const NodeSet& preferred = staying.beams.empty() ? now.beams : staying.beams;
   const bool has_only_beams = std::ranges::includes(now.beams, next, precedes);
-  const Term& holder = before.tie_breaker.is_nil() ? *before.current.begin() : before.tie_breaker;
+  const Term holder = tie_holder(before.current, before.tie_breaker);
 
   const auto rank = [&](const Term& node) {
     return std::tuple(has_only_beams || preferred.contains(node), node == holder,

@@ -20,7 +20,7 @@ std::size_t count_present(const NodeSet& voters, const NodeSet& members) {
 bool is_quorum_of(const NodeSet& voters, const Term& tie_breaker, const NodeSet& members) {
   const std::size_t twice = 2 * count_present(voters, members);
   if (twice != voters.size()) return twice > voters.size();
-  return !voters.empty() && members.contains(tie_breaker.is_nil() ? *voters.begin() : tie_breaker);
+  return !voters.empty() && members.contains(tie_holder(voters, tie_breaker));
 }
 
 std::set<Term, Precedes> read_atom_set(const Term& term, const char* what) {

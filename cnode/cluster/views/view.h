@@ -79,6 +79,11 @@ struct Voters {
   bool operator==(const Voters&) const = default;
 };
 
+// Returns the voter that a tie-breaker of `Voters` stands for. REQUIRES: `voters` is not empty.
+inline Term tie_holder(const NodeSet& voters, const Term& tie_breaker) {
+  return tie_breaker.is_nil() ? *voters.begin() : tie_breaker;
+}
+
 // A member's part in one supervisor.
 struct RingWeight {
   Term supervisor;

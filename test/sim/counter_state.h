@@ -59,6 +59,7 @@ struct CounterHome {
   std::function<void(const std::string& line)> trace;  // empty: none
   bool has_large_states = false;  // for a third of the ids. REQUIRES: `journals`
   bool has_rows = false;          // REQUIRES: `bank`
+  bool has_conflict = true;
 };
 
 // The reason with which init fails while CounterHome::starts_fail is set.

@@ -90,7 +90,10 @@ class Counter : public GenServer {
   }
   std::optional<Term> save_state() override { return state_.save(); }
   void load_state(const Term& state) override { state_.load(state); }
-  void conflict(const Term& other_state) override { state_.merge(other_state); }
+  void conflict(const Term& other_state) override {
+    if (home_->has_conflict) state_.merge(other_state);
+    else GenServer::conflict(other_state);
+  }
 
   const std::shared_ptr<const CounterHome> home_;
   CounterState state_;
@@ -244,6 +247,7 @@ SimCluster::Member& SimCluster::add_member(const std::string& name) {
                        options_.bank, member->copies, executions_,       {}};
   member->counters->has_large_states = options_.has_large_states;
   member->counters->has_rows = options_.has_rows;
+  member->counters->has_conflict = options_.has_conflict;
   if (options_.trace)
     member->counters->trace = [this](const std::string& line) {
       options_.trace(stamp(net_.time().now) + " " + line);
@@ -295,6 +299,8 @@ void SimCluster::start(const std::string& name, const std::vector<std::string>& 
   composition.options.force = how.force;
   composition.ring.format = how.format;
   composition.ring.resume = how.resume;
+  composition.learns_policy = how.learns_policy;
+  if (how.learns_policy) composition.ring.partitions = PartitionPolicy::keep_all;
   member.composition =
       std::make_unique<Composition>(node, member.registry, member.runtime, std::move(composition));
   member.composition->define(definition()).value();

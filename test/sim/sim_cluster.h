@@ -59,6 +59,7 @@ struct SimClusterOptions {
   Duration longest_write = kLongestWrite;
   bool has_large_states = false;  // see counter_state.h
   bool has_spare = false;         // C nodes also run a supervisor without children.
+  bool has_conflict = true;       // The C++ counters merge their states.
 };
 
 inline constexpr const char* kSupervisor = "counters";
@@ -77,13 +78,14 @@ class SimCluster {
     bool has_workers = true, force = false;
     std::optional<HashFormat> format;
     std::optional<MembershipConfig::Sets> resume;
+    bool learns_policy = false;  // as without --partitions
   };
   void start(const std::string& name, const std::string& join = "") {
     start(name, join, Starting{});
   }
   void start(const std::string& name, const std::string& join, const Starting& how);
   void start(const std::string& name, const std::vector<std::string>& join,
-             const Starting& how = {true, false});
+             const Starting& how = {true, false, {}, {}, false});
   // Starts a BEAM member (sim_beam.h). REQUIRES: `definition_after` and `keeps_list` are set, and
   // `registered` is not.
   void start_beam(const std::string& name, const std::vector<std::string>& join);

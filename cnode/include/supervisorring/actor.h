@@ -151,7 +151,7 @@ class Actor : public ActorBase {
     };
   }
 
-  void check_hooks() {
+  SR_PER_LIBRARY void check_hooks() {
     static_assert(
         can_call_setup() || !requires { &Self::setup; },
         "setup must be a member function with at most one parameter");
@@ -184,7 +184,7 @@ class Actor : public ActorBase {
     });
   }
 
-  State decode_saved(const Term& saved, detail::StoredForm& form) {
+  SR_PER_LIBRARY State decode_saved(const Term& saved, detail::StoredForm& form) {
     if constexpr (can_call_upgrade()) {
       static_assert(
           requires { Codec<State>::kVersion; },

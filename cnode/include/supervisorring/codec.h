@@ -37,6 +37,11 @@
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
 
+// g++ has all libraries of a process share the static data of a template, by the names of its
+// arguments. Two libraries may each have a `struct State`, so whatever has such data for a user's
+// type needs this mark. That includes std::visit. test/compiler/statics.sh checks it.
+#define SR_PER_LIBRARY [[gnu::visibility("hidden")]]
+
 namespace supervisorring {
 
 // Why a term is not a value of a type, and where in the term.
@@ -470,7 +475,7 @@ struct Codec<std::variant<T...>> {
   using Variant = std::variant<T...>;
   using Builtin = detail::BuiltinCodec<Variant, detail::Shape::variant>;
 
-  static Term encode(const Variant& value) {
+  SR_PER_LIBRARY static Term encode(const Variant& value) {
     return std::visit([](const auto& held) { return as_term(held); }, value);
   }
   static std::optional<Variant> decode(const Term& term, Mismatch& mismatch) {

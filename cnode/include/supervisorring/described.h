@@ -142,7 +142,7 @@ constexpr const char* atom_of(Enumerator) {
 template <class T, class Form>
 concept Described = std::same_as<decltype(supervisorring_form(static_cast<T*>(nullptr))), Form>;
 template <class T>
-inline constexpr auto kFormOf = supervisorring_form(static_cast<T*>(nullptr));
+SR_PER_LIBRARY inline constexpr auto kFormOf = supervisorring_form(static_cast<T*>(nullptr));
 
 template <class T>
 inline constexpr bool kIsOptional = false;
@@ -220,13 +220,25 @@ void for_each_field(Visitor&& visit) {
 }
 
 template <class T>
-std::vector<Term::Pair> encode_fields(const T& value) {
+SR_PER_LIBRARY std::vector<Term::Pair> encode_fields(const T& value) {
   std::vector<Term::Pair> pairs;
   for_each_field<T>([&](auto field) {
     static const Term kName = atom(key_of(field));
     pairs.emplace_back(kName, as_term(value.*field.pointer));
   });
   return pairs;
+}
+
+template <class T>
+SR_PER_LIBRARY const Term::Pair& struct_tag() {
+  static const Term::Pair kTag(atom(kStructKey), atom(kFormOf<T>.module));
+  return kTag;
+}
+
+template <class T>
+SR_PER_LIBRARY const Term::Pair& version_tag() {
+  static const Term::Pair kTag(atom(kVersionKey), integer(kFormOf<T>.version));
+  return kTag;
 }
 
 template <class Field>
@@ -301,7 +313,8 @@ requires boost::describe::has_describe_enumerators<T>::value struct Codec<T> {
   static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
     std::optional<T> value;
     boost::mp11::mp_for_each<Enumerators>([&](auto each) {
-      if (term.is_atom(detail::atom_of(each))) value = each.value;
+      // A reference to Boost's constant would be shared between libraries.
+      if (term.is_atom(detail::atom_of(each))) value = T{each.value};
     });
     if (value) return value;
     std::string names;
@@ -314,12 +327,11 @@ requires boost::describe::has_describe_enumerators<T>::value struct Codec<T> {
 template <detail::Described<detail::AsStruct> T>
 struct Codec<T> {
   using Builtin = detail::BuiltinCodec<T, detail::Shape::fields>;
-  static constexpr std::string_view kModule = detail::kFormOf<T>.module;
+  SR_PER_LIBRARY static constexpr std::string_view kModule = detail::kFormOf<T>.module;
 
   static Term encode(const T& value) { return assemble(detail::encode_fields(value)); }
   static Term assemble(std::vector<Term::Pair> pairs) {
-    static const Term::Pair kTag(atom(detail::kStructKey), atom(kModule));
-    pairs.push_back(kTag);
+    pairs.push_back(detail::struct_tag<T>());
     return Term::map(std::move(pairs));
   }
   static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
@@ -367,14 +379,13 @@ struct Codec<T> {
 template <detail::Described<detail::AsState> T>
 struct Codec<T> {
   using Builtin = detail::BuiltinCodec<T, detail::Shape::fields>;
-  static constexpr std::int64_t kVersion = detail::kFormOf<T>.version;
-  static constexpr std::string_view kModule = detail::kFormOf<T>.module;
+  SR_PER_LIBRARY static constexpr std::int64_t kVersion = detail::kFormOf<T>.version;
+  SR_PER_LIBRARY static constexpr std::string_view kModule = detail::kFormOf<T>.module;
 
   static Term encode(const T& value) { return assemble(detail::encode_fields(value)); }
   static Term assemble(std::vector<Term::Pair> pairs) {
-    static const Term kKey = atom(detail::kVersionKey);
-    pairs.emplace_back(kKey, integer(kVersion));
-    if (!kModule.empty()) pairs.emplace_back(atom(detail::kStructKey), atom(kModule));
+    pairs.push_back(detail::version_tag<T>());
+    if (!kModule.empty()) pairs.push_back(detail::struct_tag<T>());
     return Term::map(std::move(pairs));
   }
   static std::optional<T> decode(const Term& term, Mismatch& mismatch) {

@@ -64,7 +64,7 @@ class StateEncoder {
   }
 
   template <class T>
-  Term encode_struct(const T& value) {
+  SR_PER_LIBRARY Term encode_struct(const T& value) {
     std::vector<Term::Pair> pairs;
     for_each_field<T>([&](auto field) {
       static const Term kName = atom(key_of(field));
@@ -87,7 +87,7 @@ class StateEncoder {
   }
 
   template <class T>
-  Term encode_variant(const T& value) {
+  SR_PER_LIBRARY Term encode_variant(const T& value) {
     const Term term = std::visit([&](const auto& held) { return encode(held); }, value);
     const bool is_misread = term.is_tagged(kVariantTag, 3) ||
                             (value.index() > 0 && Codec<T>::exact_match(term, value.index()));

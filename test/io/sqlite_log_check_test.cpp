@@ -93,5 +93,35 @@ TEST_F(WriteAheadLog, IsNotDamagedByTheFramesOfARollbackOrByABadIndex) {
   EXPECT_FALSE(is_damaged(""));
 }
 
+// Apple's SQLite keeps an emptied log, which was taken for damage at the second start.
+int set_apples_defaults(sqlite3* database, char** /*error*/, const void* /*routines*/) {
+  int keeps_log = 1;
+  sqlite3_file_control(database, "main", SQLITE_FCNTL_PERSIST_WAL, &keeps_log);
+  return sqlite3_exec(database, "PRAGMA journal_size_limit = 32768", nullptr, nullptr, nullptr);
+}
+
+void write_and_close(sqlite::Connection file) {
+  sqlite::open_for_writing(file, "db", 0);
+  file.execute("CREATE TABLE rows (value BLOB)");
+}
+
+TEST_F(WriteAheadLog, IsGoneAfterACleanCloseWhateverTheDefaults) {
+  const auto extension = reinterpret_cast<void (*)()>(set_apples_defaults);
+  sqlite3_auto_extension(extension);
+  write_and_close({directory.path("mac"), SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, "mac"});
+  sqlite3_cancel_auto_extension(extension);
+
+  EXPECT_FALSE(std::filesystem::exists(directory.path("mac-wal")));
+}
+
+TEST_F(WriteAheadLog, IsNotDamagedIfACleanCloseHasEmptiedIt) {
+  set_apples_defaults(database.get(), nullptr, nullptr);
+  commit();
+  { const sqlite::Connection closing = std::move(database); }
+
+  ASSERT_EQ(std::filesystem::file_size(directory.path("db-wal")), 0U);
+  EXPECT_EQ(sqlite::damage_in_log(directory.path("db")), std::nullopt);
+}
+
 }  // namespace
 }  // namespace supervisorring::sqlite_log_check_test

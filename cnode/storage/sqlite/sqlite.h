@@ -27,13 +27,30 @@ inline void create_private(const std::string& path) {
   if (file) ::fchmod(file.get(), 0600);
 }
 
+// Each build of SQLite chooses its own defaults. None of these settings reads the file.
+inline void set_defaults(sqlite3* database) {
+  constexpr int kBusyMilliseconds = 200;
+  sqlite3_busy_timeout(database, kBusyMilliseconds);
+
+  // Apple's keeps the log after a clean close, where a log is our sign of a crash.
+  int keeps_log = 0;
+  sqlite3_file_control(database, "main", SQLITE_FCNTL_PERSIST_WAL, &keeps_log);
+
+  sqlite3_exec(database,
+               "PRAGMA locking_mode = NORMAL;"    // Other connections read while one writes.
+               "PRAGMA mmap_size = 0;"            // A bad sector must be an error, not a signal.
+               "PRAGMA secure_delete = ON;"       // A deleted child's arguments may be secrets.
+               "PRAGMA journal_size_limit = -1;"  // A log that has to grow again syncs slowly.
+               "PRAGMA wal_autocheckpoint = 1000",
+               nullptr, nullptr, nullptr);
+}
+
 // The handle has the error, if there is one.
 inline Database open(const std::string& path, int flags) {
-  constexpr int kBusyMilliseconds = 200;
   if ((flags & SQLITE_OPEN_CREATE) != 0) create_private(path);
   sqlite3* opened = nullptr;
   if (sqlite3_open_v2(path.c_str(), &opened, flags, buffered_log_vfs()) == SQLITE_OK)
-    sqlite3_busy_timeout(opened, kBusyMilliseconds);
+    set_defaults(opened);
   return Database(opened);
 }
 

@@ -26,6 +26,8 @@ struct FrameHeader {
 };
 struct IndexHeader {
   static constexpr std::size_t kSize = 48, kFrames = 16, kSalt = 32, kChecksum = 40;
+  // It follows the two copies of the header.
+  static constexpr std::size_t kBackfilled = 2 * kSize;
 };
 constexpr std::size_t kSaltSize = 8, kLargestPage = 65'536;
 constexpr std::uint32_t kLogMagic = 0x377f'0682;  // The lowest bit is set for big-endian checksums.
@@ -68,18 +70,20 @@ bool is_log_header(std::string_view header) {
 struct LogIndex {
   std::uint32_t frames = 0;  // So many were synced while the log had this salt.
   std::string salt = {};
+  std::uint32_t backfilled = 0;  // So many of them are in the database.
 };
 
 LogIndex read_index(const std::string& path) {
   constexpr std::endian kOrder = std::endian::native;
   std::ifstream file(path, std::ios::binary);
-  std::string header(IndexHeader::kSize, '\0');
+  std::string header(IndexHeader::kBackfilled + sizeof(std::uint32_t), '\0');
   if (!read_exactly(file, header) ||
       continued({}, header.substr(0, IndexHeader::kChecksum), kOrder) !=
           checksum_at(header, IndexHeader::kChecksum, kOrder))
     return {};
   return {word_at(header, IndexHeader::kFrames, kOrder),
-          header.substr(IndexHeader::kSalt, kSaltSize)};
+          header.substr(IndexHeader::kSalt, kSaltSize),
+          word_at(header, IndexHeader::kBackfilled, kOrder)};
 }
 
 // Returns the number of the first invalid frame if it was synced. Each frame is checked against the
@@ -116,6 +120,9 @@ std::optional<std::string> damage_in_log(const std::string& database) {
   ::fsync(file.get());
   const LogIndex index = read_index(database + "-shm");
   std::ifstream log(path, std::ios::binary);
+  // Apple's SQLite has left this after a clean close, under release 0.7 or in its shell.
+  if (log.peek() == std::ifstream::traits_type::eof() && index.backfilled == index.frames)
+    return std::nullopt;
   std::string header(LogHeader::kSize, '\0');
   if (!read_exactly(log, header) || log.peek() == std::ifstream::traits_type::eof())
     return index.frames > 0 ? std::optional(path + " is cut short") : std::nullopt;

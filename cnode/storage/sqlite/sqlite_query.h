@@ -127,6 +127,7 @@ inline int open_for_writing(Connection& file, const std::string& name, int known
                            ": start the release that wrote it"};
   file.execute("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL");
   file.execute(kPageLimit);
+  file.execute("PRAGMA cache_size = -2000");  // These are KiB. Apple's default has as many pages.
   return found;
 }
 

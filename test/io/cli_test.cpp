@@ -93,7 +93,8 @@ TEST_F(Ringnode, SharedObjectsThatCannotBeUsedAreRefusedWithTheReason) {
   expect_refused(load(temporary_.file("text.so", "no shared object")), 8, "text.so");
   expect_refused(load(test_paths::kWorkersWithoutEntry), 8, "no entry point");
   expect_refused(load(test_paths::kWorkersOfAnotherAbi), 8, "ABI version 999");
-  expect_refused(load(test_paths::kWorkersWithLostSymbol), 8, "it was built against ABI version");
+  expect_refused(load(test_paths::kWorkersWithLostSymbol), 8,
+                 "supervisorring::of_another_release; it was built against ABI version");
 }
 
 TEST_F(Ringnode, AnUnusableDataDirectoryIsRefused) {

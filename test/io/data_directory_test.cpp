@@ -102,7 +102,7 @@ TEST(SharedObject, OneThatOthersMayWriteIsRefused) {
   TemporaryDirectory temporary;
   const std::string path = temporary.file("workers.so", "", 0666);
   WorkerRegistry registry;
-  const auto loaded = load_shared_object(path, registry);
+  const auto loaded = WorkerLibraries(registry).load(path);
   ASSERT_FALSE(loaded);
   EXPECT_EQ(loaded.error(), "cannot load workers from " + path +
                                 ": everybody may write it (mode 0666): chmod go-w " + path);

@@ -1,5 +1,9 @@
 #include "program/cli/check_command.h"
 
+#include <unistd.h>
+
+#include <cstdlib>
+
 #include <optional>
 #include <ostream>
 #include <unordered_map>
@@ -107,16 +111,41 @@ void StateCheck::run(std::ostream& out) {
   out << "all " << states << " states load\n";
 }
 
+WorkerLibraries load_libraries(const std::vector<std::string>& paths, WorkerRegistry& registry,
+                               std::ostream& errors) {
+  WorkerLibraries libraries(registry);
+  for (const std::string& path : paths)
+    if (const auto loaded = libraries.load(path); !loaded)
+      throw admin::Refusal{ExitStatus::workers, loaded.error()};
+
+  for (const std::string& line : libraries.warnings()) errors << "warning: " << line << '\n';
+  return libraries;
+}
+
 }  // namespace
+
+ExitStatus list_classes(const std::vector<std::string>& files, std::ostream& out,
+                        std::ostream& errors) {
+  return admin::run_command("workers", errors, [&] {
+    // A build runs this command, and must not hang with a library.
+    constexpr unsigned kLongestLoadSeconds = 60;
+    ::alarm(kLongestLoadSeconds);
+
+    WorkerRegistry registry;
+    const WorkerLibraries libraries = load_libraries(files, registry, errors);
+    for (const auto& [name, file] : libraries.files_by_name()) out << name << '\t' << file << '\n';
+
+    // The destructors of a library may wait for threads that run as long as a node does.
+    if (out.flush()) std::_Exit(to_int(ExitStatus::ok));
+  });
+}
 
 ExitStatus check_states(const CheckOptions& options, std::ostream& out, std::ostream& errors) {
   return admin::run_command("check", errors, [&] {
     const auto supervisor = parse_name(options.supervisor);
     if (!supervisor) throw admin::Refusal{ExitStatus::usage, supervisor.error()};
     WorkerRegistry registry;
-    for (const std::string& path : options.workers)
-      if (const auto loaded = load_shared_object(path, registry); !loaded)
-        throw admin::Refusal{ExitStatus::workers, loaded.error()};
+    load_libraries(options.workers, registry, errors);
     StateCheck(options.node, *supervisor, registry).run(out);
   });
 }

@@ -19,4 +19,9 @@ struct CheckOptions {
 // Prints a line for each state that would be refused, and then returns ExitStatus::bad_input.
 ExitStatus check_states(const CheckOptions&, std::ostream& out, std::ostream& errors);
 
+// `ringnode workers` loads the files, and prints each registered name with its file. It returns
+// only after an error, and otherwise ends the process.
+ExitStatus list_classes(const std::vector<std::string>& files, std::ostream& out,
+                        std::ostream& errors);
+
 }  // namespace supervisorring

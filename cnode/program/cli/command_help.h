@@ -19,6 +19,7 @@ struct CommandHelp {
 
 inline constexpr auto kCommandHelp = std::to_array<CommandHelp>({
     {"Run a node", "run", "--name cpp1@10.0.0.6 --join app@10.0.0.5 --supervisor Orders"},
+    {"Run a node", "workers", "./liborders.so"},
     {"Inspect a cluster", "status", "--name app@10.0.0.5"},
     {"Inspect a cluster", "ready", "--name app@10.0.0.5"},
     {"Inspect a cluster", "explain", "--name app@10.0.0.5 Orders order-17"},

@@ -322,6 +322,9 @@ int main_with(int argc, char** argv) {
   const CLI::App* export_command = add_export(app, export_options);
   CheckOptions check_options;
   const CLI::App* check_command = add_check(app, check_options);
+  CLI::App* workers_command = app.add_subcommand(
+      "workers", "load libraries of C++ workers and list their classes, offline");
+  workers_command->add_option("File", check_options.workers, "a shared library")->required();
   MessageOptions message_options;
   const CLI::App* messages = add_messages(app, message_options);
   const CLI::App* plan_command = add_plan(app, plan_options);
@@ -415,6 +418,7 @@ int main_with(int argc, char** argv) {
     return to_int(export_states(export_options.node, export_options.supervisor, export_options.path,
                                 std::cout, std::cerr));
   if (*check_command) return to_int(check_states(check_options, std::cout, std::cerr));
+  if (*workers_command) return to_int(list_classes(check_options.workers, std::cout, std::cerr));
   if (*messages) return to_int(messages_command(message_options, std::cout, std::cerr));
   if (*plan_command)
     return to_int(plan(plan_options.node, plan_options.without, plan_options.with,

@@ -149,6 +149,7 @@ struct CNode::Impl {
 
   CNodeOptions options;
   WorkerRegistry registry;
+  WorkerLibraries libraries{registry};
   CompositionConfig composition_config;
   std::vector<SupervisorDefinition> supervisors;
   std::optional<Error> malformed;  // a supervisor that is not among them
@@ -184,6 +185,7 @@ int CNode::Impl::run(const Settings& settings) {
                           std::to_string(*port) + (settings.tls ? " with TLS" : "") +
                           ", keeps its files in " + path);
   if (!warning.empty()) log(LogLevel::warning, warning);
+  for (const std::string& line : libraries.warnings()) log(LogLevel::warning, line);
   NodeConfig node = settings.node;
   node.listen_port = *port;
   complete(composition_config);
@@ -254,7 +256,7 @@ CNode::~CNode() = default;
 
 WorkerRegistry& CNode::workers() { return impl_->registry; }
 Result<std::string> CNode::load_workers(const std::string& path) {
-  return load_shared_object(path, impl_->registry);
+  return impl_->libraries.load(path);
 }
 
 void CNode::define_supervisor(const Term& name, const SupervisorSpec& spec) {

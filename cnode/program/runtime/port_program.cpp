@@ -112,7 +112,8 @@ CompositionConfig composition_config(std::shared_ptr<const PortAttach> attach,
 }
 
 ExitStatus run_node(std::shared_ptr<const PortAttach> attach, const PortOptions& options,
-                    LogLevel level, const WorkerRegistry& registry, Bytes rest) {
+                    LogLevel level, const WorkerRegistry& registry,
+                    const WorkerLibraries& libraries, Bytes rest) {
   const std::string path =
       attach->data_dir.value_or("data/" + std::string(attach->node.atom_name()));
   auto files = open_directory(path, attach->generation > 1);
@@ -131,6 +132,7 @@ ExitStatus run_node(std::shared_ptr<const PortAttach> attach, const PortOptions&
   // The children matter more.
   program.serve_http_when_possible(options.http);
   node->order(tuple(atom("attached"), binary(kVersion), integer(::getpid())));
+  for (const std::string& line : libraries.warnings()) node->log(LogLevel::warning, line);
   if (!registry.rings().empty())
     node->log(LogLevel::warning,
               "beside a BEAM no GenServerring of the workers runs: start its member there");
@@ -160,8 +162,9 @@ ExitStatus run_port(PortOptions options) {
   if (!level) return refuse(ExitStatus::usage, level.error());
   if (const auto wrong = check_store(options)) return refuse(ExitStatus::usage, wrong->text);
   WorkerRegistry registry;
+  WorkerLibraries libraries(registry);
   for (const std::string& path : options.workers)
-    if (const auto loaded = load_shared_object(path, registry); !loaded)
+    if (const auto loaded = libraries.load(path); !loaded)
       return refuse(ExitStatus::workers, loaded.error());
   auto first = read_first_input();
   if (!first) return refuse(ExitStatus::usage, first.error());
@@ -169,7 +172,7 @@ ExitStatus run_port(PortOptions options) {
   auto attach = parse_port_attach((*first)->term);
   if (!attach) return refuse(ExitStatus::usage, attach.error());
   return run_node(std::make_shared<const PortAttach>(std::move(*attach)), options, *level, registry,
-                  std::move((*first)->rest));
+                  libraries, std::move((*first)->rest));
 }
 
 }  // namespace supervisorring

@@ -1,12 +1,17 @@
 #include "program/runtime/shared_object.h"
 
+#include <cxxabi.h>
 #include <dlfcn.h>
 
+#include <cstdlib>
 #include <exception>
+#include <memory>
 
 #include "program/files/trusted_file.h"
 #include "program/files/typed_values.h"
+#include "program/system/private_copy.h"
 #include "program/system/system.h"
+#include "worker/child/registrations.h"
 
 namespace supervisorring {
 namespace {
@@ -25,28 +30,49 @@ void* open_workers(const std::string& file) {
   return ::dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
 }
 
-Result<std::string> load_workers_file(const std::string& path, WorkerRegistry& registry) {
+// Each system words a missing symbol differently, but all give its mangled name.
+std::string explain_loader_error(std::string error) {
+  std::string symbol;
+  for (auto at = error.find("_Z"); at != std::string::npos; at = error.find("_Z", at + 1)) {
+    const std::string mangled = error.substr(at, error.find_first_of(" ,:'\n", at) - at);
+    const std::unique_ptr<char, void (*)(void*)> name(
+        abi::__cxa_demangle(mangled.c_str(), nullptr, nullptr, nullptr), std::free);
+    if (!name) continue;
+    symbol = mangled;
+    error.replace(at, mangled.size(), name.get());
+  }
+
+  // The loader fails before the version can be read, for a symbol of ours that is gone. The first
+  // digits of a mangled name belong to its outermost scope.
+  const std::size_t ours = symbol.find("14supervisorring");
+  if (ours != std::string::npos && ours == symbol.find_first_of("0123456789"))
+    return error + "; it was built against ABI version (unknown), this program has " +
+           std::to_string(kWorkersAbi) + ": build it again";
+  if (error.find("undefined symbol") != std::string::npos)
+    return error + "; link the source or the library that defines it";
+  if (error.find("GLIBCXX_") != std::string::npos || error.find("CXXABI_") != std::string::npos)
+    return error + "; its compiler is newer than the system's, so link it with -static-libstdc++";
+  return error;
+}
+
+// Returns the names that the file has registered.
+Result<std::vector<std::string>> load_workers_file(const std::string& path,
+                                                   WorkerRegistry& registry) {
   const auto fail = [&](const std::string& why) {
     return Error{"cannot load workers from " + path + ": " + why};
   };
   if (os::is_statically_linked())
     return fail(
-        "the static binary of ringnode cannot load C++ workers; compile the dependency again with "
-        "SUPERVISORRING_COMPILE=1, or use the ringnode of the Debian package");
+        "the static binary of ringnode cannot load C++ workers, and no ringnode-glibc beside it "
+        "runs on this system; compile the dependency again with SUPERVISORRING_COMPILE=1, or use "
+        "the ringnode of the Debian package");
   // Without a slash the loader would search its own directories instead of the working directory.
   const std::string file = path.find('/') == std::string::npos ? "./" + path : path;
   struct stat status {};
   if (::stat(file.c_str(), &status) == 0)  // if not, the loader says why
     if (const auto who = who_else_writes(status, file)) return fail(*who);
-  void* handle = open_workers(file);
-  if (handle == nullptr) {
-    // The loader fails before the version can be read, for a symbol of ours that is gone. Each
-    // system words that differently, but all give the mangled name.
-    const std::string error = loader_error();
-    if (error.find("14supervisorring", error.find("_Z")) == std::string::npos) return fail(error);
-    return fail("it was built against ABI version (unknown), this program has " +
-                std::to_string(kWorkersAbi) + ": build it again");
-  }
+  void* const handle = os::load_private_copy(file, open_workers);
+  if (handle == nullptr) return fail(explain_loader_error(loader_error()));
   if (::dlsym(handle, kLibrarySymbol) != nullptr)
     return fail(
         "it contains the library, which this program has already: link it with nothing, or with "
@@ -61,19 +87,28 @@ Result<std::string> load_workers_file(const std::string& path, WorkerRegistry& r
     return fail("it was built against ABI version " + std::to_string(version) +
                 ", this program has " + std::to_string(kWorkersAbi) + ": build it again");
   try {
-    workers(registry);
+    return names_registered_by([&] { workers(registry); });
   } catch (const std::exception& exception) {
     return fail(std::string("its entry point threw: ") + exception.what());
   } catch (...) { return fail("its entry point threw"); }
-  return path;
 }
 
 }  // namespace
 
-Result<std::string> load_shared_object(const std::string& path, WorkerRegistry& registry) {
-  for (const std::string& each : typed_paths(path))
-    if (auto loaded = load_workers_file(each, registry); !loaded) return loaded;
+Result<std::string> WorkerLibraries::load(const std::string& path) {
+  for (const std::string& file : typed_paths(path)) {
+    const auto names = load_workers_file(file, registry_);
+    if (!names) return Error{names.error()};
+    for (const std::string& name : *names) note(name, file);
+  }
   return path;
+}
+
+void WorkerLibraries::note(const std::string& name, const std::string& file) {
+  const std::string earlier = std::exchange(files_by_name_[name], file);
+  if (earlier.empty()) return;
+  warnings_.push_back("the C++ class " + name + " is registered twice, by " + earlier +
+                      (earlier == file ? "" : " and by " + file) + ": the later one is used");
 }
 
 }  // namespace supervisorring

@@ -3,14 +3,33 @@
 // It stays loaded until the program ends: objects of its classes may live until then.
 #pragma once
 
+#include <map>
 #include <string>
+#include <vector>
 
 #include "supervisorring/result.h"
 #include "supervisorring/worker.h"
 
 namespace supervisorring {
 
-// The path, or one line that says why not.
-Result<std::string> load_shared_object(const std::string& path, WorkerRegistry& registry);
+class WorkerLibraries {
+ public:
+  explicit WorkerLibraries(WorkerRegistry& registry) : registry_(registry) {}
+
+  // The path, or one line that says why not.
+  Result<std::string> load(const std::string& path);
+
+  // Returns the file whose class is used, for each registered name.
+  const std::map<std::string, std::string>& files_by_name() const { return files_by_name_; }
+  // Returns a line for each registration that has replaced another.
+  const std::vector<std::string>& warnings() const { return warnings_; }
+
+ private:
+  void note(const std::string& name, const std::string& file);
+
+  WorkerRegistry& registry_;
+  std::map<std::string, std::string> files_by_name_;
+  std::vector<std::string> warnings_;
+};
 
 }  // namespace supervisorring

@@ -1,6 +1,8 @@
 #include <algorithm>
+#include <optional>
 
 #include "supervisorring/worker.h"
+#include "worker/child/registrations.h"
 
 extern "C" void supervisorring_library() {}
 
@@ -39,9 +41,23 @@ bool take_name(const Term& given, Term& name) {
   return true;
 }
 
+// It has a value from the start of names_registered_by() until that returns.
+thread_local std::optional<std::vector<std::string>> registered_names;
+
+void note_registration(std::string name) {
+  if (registered_names) registered_names->push_back(std::move(name));
+}
+
 }  // namespace
 
+std::vector<std::string> names_registered_by(const std::function<void()>& add) {
+  registered_names.emplace();
+  add();
+  return std::exchange(registered_names, std::nullopt).value_or(std::vector<std::string>());
+}
+
 void WorkerRegistry::add(std::string_view module, GenServerFactory make, WorkerOptions options) {
+  note_registration(std::string(module));
   modules_.insert_or_assign(
       std::string(module),
       Entry{std::make_shared<const GenServerFactory>(std::move(make)), options});
@@ -49,6 +65,7 @@ void WorkerRegistry::add(std::string_view module, GenServerFactory make, WorkerO
 
 void WorkerRegistry::add(std::string_view module, std::string_view function, GenServerFactory make,
                          WorkerOptions options) {
+  note_registration(std::string(module) + ":" + std::string(function));
   functions_.insert_or_assign(
       {std::string(module), std::string(function)},
       Entry{std::make_shared<const GenServerFactory>(std::move(make)), options});
@@ -56,6 +73,7 @@ void WorkerRegistry::add(std::string_view module, std::string_view function, Gen
 
 void WorkerRegistry::add_ring(std::string_view name, GenServerFactory process,
                               WorkerOptions options) {
+  note_registration("GenServerring " + std::string(name));
   rings_.insert_or_assign(
       std::string(name),
       Entry{std::make_shared<const GenServerFactory>(std::move(process)), options});

@@ -81,10 +81,11 @@ clean: ## delete what was built
 
 ##@ Package
 
-# The program for every Linux. The linker warns of loading libraries, which it does not do.
-build_static = cmake --build $1 -j $(JOBS) --target ringnode_static >$1/static.log || \
-  { cat $1/static.log; exit 1; }
-static: priv ## build the static binary
+# The program for every Linux, and the one that loads workers in its place. The linker warns of
+# loading libraries, which the first does not do.
+build_static = cmake --build $1 -j $(JOBS) --target ringnode_static ringnode_glibc \
+  >$1/static.log || { cat $1/static.log; exit 1; }
+static: priv ## build the static binary, and ringnode-glibc
 	@scripts/static-libpq $(BUILD)/libpq
 	@$(call build_static,$(BUILD))
 

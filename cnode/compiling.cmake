@@ -9,13 +9,13 @@ if(PROJECT_IS_TOP_LEVEL)
   # __FILE__ would otherwise tie an object file to its checkout.
   add_compile_options(-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
 
-  # lld takes a tenth of the time. The static binary is published, so it must not depend on which
-  # linkers are installed.
+  # lld takes a tenth of the time. The prebuilt programs are published, so they must not depend on
+  # which linkers are installed.
   if(NOT APPLE AND NOT CMAKE_CROSSCOMPILING AND NOT CMAKE_EXE_LINKER_FLAGS MATCHES -fuse-ld)
     include(CheckLinkerFlag)
     check_linker_flag(CXX -fuse-ld=lld SR_HAS_LLD)
-    set(is_static $<STREQUAL:$<TARGET_PROPERTY:NAME>,ringnode_static>)
-    add_link_options($<$<AND:$<BOOL:${SR_HAS_LLD}>,$<NOT:${is_static}>>:-fuse-ld=lld>)
+    set(is_prebuilt $<IN_LIST:$<TARGET_PROPERTY:NAME>,ringnode_static$<SEMICOLON>ringnode_glibc>)
+    add_link_options($<$<AND:$<BOOL:${SR_HAS_LLD}>,$<NOT:${is_prebuilt}>>:-fuse-ld=lld>)
   endif()
 endif()
 

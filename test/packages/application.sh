@@ -127,6 +127,16 @@ each_reason_to_compile_is_named() {
   wants_to_compile "the package has no static binary for darwin" \
     sh -c 'uname() { echo Darwin; }; . scripts/program'
   wants_to_compile "SUPERVISORRING_COMPILE is set" SUPERVISORRING_COMPILE=1 sh scripts/program
+  succeeds sh scripts/program --for-workers priv/ringnode
+  # A system without glibc lacks this loader.
+  sed -i 's/ld-linux/ld-other/' priv/ringnode-glibc
+  wants_to_compile "the package's program for C++ workers needs glibc" \
+    sh scripts/program --for-workers priv/ringnode
+  fails priv/ringnode workers libcounter.so
+  printed "no ringnode-glibc beside it runs"
+  rm priv/ringnode-glibc
+  wants_to_compile "this package has no program that loads C++ workers" \
+    sh scripts/program --for-workers priv/ringnode
   mv prebuilt/ringnode-* prebuilt/ringnode-linux-vax
   wants_to_compile "the package has no static binary for linux-$(uname -m)" sh scripts/program
   mv prebuilt/ringnode-* "prebuilt/ringnode-linux-$(uname -m)"

@@ -11,7 +11,8 @@
 #pragma once
 
 #include <boost/version.hpp>
-#if BOOST_VERSION < 107800
+// Boost.Describe came with 1.77. Beside an older Boost, the one from our package is found.
+#if BOOST_VERSION / 100 == 1077 || !__has_include(<boost/describe/members.hpp>)
 #error "supervisorring needs Boost 1.78 or later; on Debian 12, install libboost1.81-dev"
 #endif
 

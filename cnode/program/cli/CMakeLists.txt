@@ -46,12 +46,30 @@ foreach(program ringnode ringnode_portable)
 endforeach()
 install(TARGETS ringnode RUNTIME COMPONENT ringnode)
 
-# For every Linux: with nothing to load, and so without shared objects of workers.
-add_executable(ringnode_static EXCLUDE_FROM_ALL static/linked_libpq.cpp static/without_kerberos.cpp)
-target_include_directories(ringnode_static SYSTEM PRIVATE ${PostgreSQL_INCLUDE_DIR})
-# scripts/static-libpq puts the two libraries there that libpq.a needs.
-target_link_directories(ringnode_static PRIVATE ${CMAKE_BINARY_DIR}/libpq)
-target_link_libraries(ringnode_static PRIVATE sr_main pq pgcommon_shlib pgport_shlib ssl crypto)
+# The programs of the package, which prebuilt.h describes.
+add_library(sr_prebuilt OBJECT EXCLUDE_FROM_ALL
+  static/linked_libpq.cpp static/prebuilt.cpp static/without_kerberos.cpp)
+target_include_directories(sr_prebuilt SYSTEM PRIVATE ${PostgreSQL_INCLUDE_DIR})
+target_link_libraries(sr_prebuilt PRIVATE sr_headers)
+foreach(program ringnode_static ringnode_glibc)
+  add_executable(${program} EXCLUDE_FROM_ALL)
+  # scripts/static-libpq puts the two libraries there that libpq.a needs.
+  target_link_directories(${program} PRIVATE ${CMAKE_BINARY_DIR}/libpq)
+  target_link_libraries(${program} PRIVATE
+    sr_prebuilt sr_main pq pgcommon_shlib pgport_shlib ssl crypto)
+endforeach()
+
 target_link_options(ringnode_static PRIVATE -static -s)
 set_target_properties(ringnode_static PROPERTIES
   OUTPUT_NAME ringnode-${PROJECT_VERSION}-linux-${CMAKE_SYSTEM_PROCESSOR})
+
+# The linker looks into this folder first, and finds only the static form of these libraries there.
+set(archives ${CMAKE_CURRENT_BINARY_DIR}/archives)
+file(MAKE_DIRECTORY ${archives})
+foreach(name pq ssl crypto sqlite3)
+  file(CREATE_LINK ${SR_OPENSSL_FOLDER}/lib${name}.a ${archives}/lib${name}.a SYMBOLIC)
+endforeach()
+target_link_directories(ringnode_glibc BEFORE PRIVATE ${archives})
+target_link_options(ringnode_glibc PRIVATE -s ${export_option} LINKER:--gc-sections)
+set_target_properties(ringnode_glibc PROPERTIES OUTPUT_NAME ringnode-glibc SKIP_BUILD_RPATH ON
+  LINK_LIBRARY_OVERRIDE "WHOLE_ARCHIVE,${whole_archives}" LINK_DEPENDS ${exports})

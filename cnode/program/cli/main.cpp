@@ -1,6 +1,4 @@
 // ringnode: the command line. Flags are checked here; each command has a file of its own.
-#include <openssl/crypto.h>
-
 #include <CLI/CLI.hpp>
 
 #include <algorithm>
@@ -18,6 +16,7 @@
 #include "program/cli/message_commands.h"
 #include "program/cli/node_flags.h"
 #include "program/cli/place_command.h"
+#include "program/cli/prebuilt.h"
 #include "program/cli/restore_command.h"
 #include "program/cli/run_command.h"
 #include "program/cli/state_commands.h"
@@ -447,12 +446,6 @@ int main_with(int argc, char** argv) {
   return to_int(leave(leave_options, leave_how, std::cout, std::cerr));
 }
 
-// The static binary would crash in a module that nsswitch.conf or openssl.cnf names.
-void avoid_modules_of_the_host() {
-  os::ignore_name_service_modules();
-  ::OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, nullptr);
-}
-
 // A command whose output is lost has failed.
 int after_flushing(int status) {
   if (std::cout.flush() || status != to_int(ExitStatus::ok)) return status;
@@ -461,10 +454,13 @@ int after_flushing(int status) {
 }
 
 }  // namespace
+
+[[gnu::weak]] void prepare_prebuilt(std::span<char*> /*arguments*/) {}
+
 }  // namespace supervisorring
 
 int main(int argc, char** argv) {
-  if (supervisorring::os::is_statically_linked()) supervisorring::avoid_modules_of_the_host();
+  supervisorring::prepare_prebuilt({argv, static_cast<std::size_t>(argc)});
   supervisorring::os::tune_allocator();
   supervisorring::reserve_standard_streams();
   return supervisorring::after_flushing(supervisorring::main_with(argc, argv));

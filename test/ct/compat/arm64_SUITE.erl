@@ -15,7 +15,8 @@ suite() -> [{timetrap, {seconds, 120}}].
 all() -> [children_move_both_ways, each_cpu_opens_the_data_of_the_other].
 
 init_per_suite(Config) ->
-    case filelib:wildcard(ring_cluster:root() ++ "/_build/arm64/cnode/program/cli/ringnode-*") of
+    Folder = ring_cluster:root() ++ "/_build/arm64/cnode/program/cli/",
+    case filelib:wildcard(Folder ++ "ringnode-*-linux-*") of
         [] ->
             {skip, "There is no binary for ARM64: run 'make test-arm64'."};
         Binaries ->

@@ -53,7 +53,7 @@
          at_work_since = 0 :: integer(),       % its start, until it has attached
          short_lives = 0 :: non_neg_integer(),
          ready = false :: boolean(),
-         halted = none :: none | {refused, Why :: term()}
+         halted = none :: none | reload | {refused, Why :: term()}
                         | {halt, Status :: integer(), Why :: term()},
          sign_of_life :: integer(),            % of any generation
                 ticked_at :: integer(),
@@ -281,6 +281,7 @@ refuse_fatal(State) ->
 %% A file that is not there, or a refusal, is news once.
 level({exit_status, _}, _State) -> error;
 level(epipe, _State) -> error;
+level(reload, _State) -> info;
 level(Reason, #state{why_none = Reason}) -> debug;
 level(_Reason, _State) -> error.
 
@@ -506,6 +507,8 @@ handle_program({acks, Acks}, State) ->
 handle_program({refused, Text}, State) ->
     log(level({refused, Text}, State), "the program refuses to start: ~ts", [text(Text)]),
     State#state{halted = {refused, Text}};
+handle_program({halt, 0, <<"reload">>}, State) ->
+    State#state{halted = reload};
 handle_program({halt, 0, _Why}, State) ->
     program_left(State);
 handle_program({halt, 7, Why}, State) ->

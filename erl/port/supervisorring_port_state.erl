@@ -2,6 +2,7 @@
 %%
 %%   generation   the number of the latest port program
 %%   os_process   that program's operating system process
+%%   workers      the stamps that the libraries of C++ workers had at its start
 %%   acks         whether the relays acknowledge gossip
 %%   has_left     whether this member has left the ring
 %%   view         the members of the last view
@@ -12,7 +13,7 @@
 
 -export([new/0, get/2, set/2, unset/1, unset/2]).
 
--type key() :: generation | os_process | acks | has_left | view | hidden_from
+-type key() :: generation | os_process | workers | acks | has_left | view | hidden_from
              | {run, supervisorring_pending:tag()} | {last_run, supervisorring_children:key()}.
 
 %% Creates the table, which the caller owns.

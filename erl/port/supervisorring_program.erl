@@ -5,7 +5,7 @@
 %% program cannot be started or refuses, they are spaced.
 -module(supervisorring_program).
 
--export([open/0, close/2, await_exit/2, kill/1]).
+-export([open/0, has_stale_workers/0, close/2, await_exit/2, kill/1]).
 -export([nothing_unread/0, write/3, write_again/2]).
 -export([short_lives/3, short_lives/0, back_off/1, describe/1, announce/1]).
 
@@ -30,6 +30,7 @@
 %% Starts the program of the configuration, as a port of the caller.
 -spec open() -> {ok, port(), OsPid :: non_neg_integer(), process()} | {error, reason()}.
 open() ->
+    supervisorring_port_state:set(workers, workers()),
     open(supervisorring_config:program()).
 
 open(Program) ->
@@ -46,6 +47,13 @@ open(Program) ->
     catch
         error:Reason -> {error, {cannot_start, Program, Reason}}
     end.
+
+%% Tells whether a new program would load other C++ code than the last one has.
+-spec has_stale_workers() -> boolean().
+has_stale_workers() ->
+    supervisorring_port_state:get(workers, []) =/= workers().
+
+workers() -> supervisorring_workers:stamps(supervisorring_settings:get(workers)).
 
 %% Closes the port, which the program takes for its end, and kills what does not see that.
 -spec close(port() | undefined, process() | undefined) -> ok.
@@ -137,6 +145,7 @@ command(Port, Frame) ->
 
 %% How many lives in a row were short, the one that has just ended included.
 -spec short_lives(reason(), LivedMs :: integer(), Before :: non_neg_integer()) -> non_neg_integer().
+short_lives(reload, _Lived, _Short) -> 0;
 short_lives({cannot_start, _, _}, _Lived, Short) -> max(Short + 1, ?SHORT_LIVES);
 short_lives({refused, _}, _Lived, _Short) -> ?SHORT_LIVES + 10;
 short_lives({halt, _, _}, _Lived, _Short) -> ?SHORT_LIVES + 10;
@@ -173,6 +182,8 @@ describe({halt, Status, _Why}) ->
     io_lib:format("ended with status ~b", [Status]);
 describe({refused, _Why}) ->
     "has ended";
+describe(reload) ->
+    "has ended to reload its C++ workers";
 describe(epipe) ->
     "ended before it read what it was told";
 describe(Reason) ->

@@ -5,6 +5,7 @@
 #include "api/admin/cluster_requests.h"
 #include "api/admin/encoded_request.h"
 #include "api/admin/overview.h"
+#include "api/admin/reload.h"
 #include "api/admin/resolve_id.h"
 #include "api/admin/status.h"
 #include "api/data/backup_steps.h"
@@ -272,6 +273,9 @@ void Composition::Impl::define_functions() {
   define_backup(node, *backup_steps);
   define_cluster_requests(node, all.views, nano_ring, all.merge.states());
   define_clear(node, all.settings, all.ring, all.views, all.connected, all.stores);
+  if (config.port && disk)
+    define_reload(node,
+                  {config.port->generation, all.ring, all.stores, *disk, [this] { flush(); }});
   node.define_function(
       "supervisorring", "has_class", 1,
       [&workers = all.workers](ProcessContext&, std::vector<Term> arguments, RpcDone done) {

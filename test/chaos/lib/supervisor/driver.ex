@@ -55,7 +55,10 @@ defmodule Chaos.Supervisor.Driver do
     Pool.set_condition(round.handler)
 
     step(run, if(run.plan.beside_beam, do: victims, else: []), fn run ->
-      Network.signal(victims, "KILL", ["ringnode"])
+      if rem(round.victim, 2) == 0,
+        do: Network.signal(victims, "KILL", ["ringnode"]),
+        else: Enum.each(victims, &reload/1)
+
       run
     end)
   end
@@ -66,6 +69,14 @@ defmodule Chaos.Supervisor.Driver do
 
     step(run, if(Nodes.legacy?(run.ring), do: Member.names(), else: []), fn run ->
       Enum.reduce(old, %{run | release: release}, &replace(&2, &1, round.type))
+    end)
+  end
+
+  defp reload(member) do
+    %{generation: generation} = Cluster.call(member, :supervisorring_port, :program, [])
+
+    Await.within(@settle_ms, "#{member} has reloaded its workers", fn ->
+      Cluster.call(member, :supervisorring_inputs, :request, [:reload, [generation]])
     end)
   end
 

@@ -81,6 +81,7 @@ defmodule Supervisorring.MixProject do
 
   # The files are the sources, the manual, and the static binary that scripts/package adds. Hex
   # would store its hard link priv/ringnode as a second copy, so the first build makes that file.
+  # Its size limit leaves no room for priv/ringnode-glibc.
   defp package do
     [
       licenses: Enum.map(@application[:licenses], &to_string/1),
@@ -89,7 +90,7 @@ defmodule Supervisorring.MixProject do
       files:
         ~w(CMakeLists.txt CMakePresets.json Makefile cnode erl mix.exs rebar.config) ++
           ~w(scripts .ci/setup prebuilt) ++
-          ~w(priv/README.md priv/monitoring priv/LICENSE.txt priv/NOTICES.txt) ++
+          ~w(priv/README.md priv/monitoring priv/rebar-hook priv/LICENSE.txt priv/NOTICES.txt) ++
           ~w(guides docs examples CHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md)
     ]
   end

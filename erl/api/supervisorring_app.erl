@@ -19,6 +19,7 @@
 -spec start(application:start_type(), term()) -> {ok, pid()} | {error, term()}.
 start(_Type, _Args) ->
     load_modules(),
+    supervisorring_workers:discover(),
     case supervisorring_settings:check() of
         ok ->
             Role = supervisorring_config:role(),

@@ -32,7 +32,7 @@ table() ->
       members => {nodes, []},
       program => {program, undefined},
       data_dir => {path, undefined},
-      workers => {paths, [], "--workers"},
+      workers => {paths, supervisorring_workers:discovered(), "--workers"},
       partitions => {{one_of, [keep_all, quorum]}, keep_all, "--partitions"},
       store => {store, "embedded"},
       store_schema => {name, "supervisorring", "--store-schema"},
@@ -113,6 +113,8 @@ read(Key) ->
 
 %% `join: []' switches off what a DistributedSupervisor does without any `join'.
 is_unset(join, []) -> false;
+%% `workers: []' keeps the applications' own libraries out.
+is_unset(paths, []) -> false;
 is_unset(_Kind, Value) when is_atom(Value) -> Value =:= nil orelse Value =:= undefined;
 is_unset(Kind, Value) when Kind =:= path; Kind =:= name -> Value =:= <<>> orelse Value =:= [];
 is_unset(_Kind, Value) -> is_text(Value) andalso text(Value) =:= "".

@@ -52,6 +52,7 @@ users_modules() ->
      'Elixir.NanoRing', 'Elixir.Supervisorring.Child', 'Elixir.Supervisorring.Test',
      'Elixir.Supervisorring.Server', supervisorring_server, supervisorring_messages,
      'Elixir.Supervisorring.Sandbox', supervisorring_sandbox,
+     'Elixir.Mix.Tasks.Compile.Supervisorring', supervisorring_reload,
      'Elixir.ConsistentHash', 'Elixir.LWWElemSet',
      'Elixir.DistributedSupervisor', 'Elixir.DistributedSupervisor.Registry',
      'Elixir.DistributedSupervisor.Listener',

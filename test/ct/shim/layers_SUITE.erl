@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 %% A folder may call those before it.
--define(LAYERS, [base, port, calls, supervisor, server, api, compat]).
+-define(LAYERS, [base, port, calls, supervisor, server, api, compat, build]).
 
 all() ->
     [every_folder_is_a_layer, no_layer_calls_a_higher_one,

@@ -1,0 +1,44 @@
+%% Keeps compile_commands.json in the application's folder, where clangd and editors look for it.
+%%
+%% A build does not need the file. So it is no error if the folder is read-only, and a file from
+%% another tool stays as it is.
+-module(supervisorring_compile_commands).
+
+-export([write/2, delete/0]).
+
+-define(NAME, "compile_commands.json").
+%% Other tools do not begin with this key on the first line.
+-define(START, "[{\"file\": \"c_src/").
+
+-spec write(supervisorring_command:t(), Sources :: [binary()]) -> ok.
+write(Command, Sources) ->
+    Json = iolist_to_binary(["[", lists:join(",\n ", [entry(Command, Each) || Each <- Sources]),
+                             "]\n"]),
+    _ = case file:read_file(?NAME) of
+            {ok, <<?START, _/binary>> = Old} when Old =/= Json -> file:write_file(?NAME, Json);
+            {error, enoent} -> file:write_file(?NAME, Json);
+            _ -> ok
+        end,
+    ok.
+
+-spec delete() -> ok.
+delete() ->
+    case file:read_file(?NAME) of
+        {ok, <<?START, _/binary>>} -> _ = file:delete(?NAME), ok;
+        _ -> ok
+    end.
+
+-spec entry(supervisorring_command:t(), Source :: binary()) -> iolist().
+entry(Command, Source) ->
+    {ok, Folder} = file:get_cwd(),
+    Arguments = lists:map(fun quoted/1, Command ++ ["-c", Source]),
+    ["{\"file\": ", quoted(Source), ",\n  \"directory\": ", quoted(Folder),
+     ",\n  \"arguments\": [", lists:join(", ", Arguments), "]}"].
+
+%% OTP has a JSON module only since release 27.
+-spec quoted(file:filename_all()) -> iolist().
+quoted(Text) -> [$", [escaped(Byte) || <<Byte>> <= supervisorring_command:bytes(Text)], $"].
+
+-spec escaped(byte()) -> byte() | io_lib:chars().
+escaped(Byte) when Byte < $\s; Byte =:= $"; Byte =:= $\\ -> io_lib:format("\\u~4.16.0b", [Byte]);
+escaped(Byte) -> Byte.

@@ -4,5 +4,4 @@ import Config
 config :supervisorring,
   join: :connected,
   partitions: :quorum,
-  cluster_size: if(config_env() == :prod, do: 3, else: 1),
-  workers: [Application.app_dir(:ticket_shop, "priv/libseats.so")]
+  cluster_size: if(config_env() == :prod, do: 3, else: 1)

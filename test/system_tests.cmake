@@ -45,6 +45,8 @@ sr_build(main_tests 1900 COMMAND test/build.sh main_tests)
 set_tests_properties(build_main_tests PROPERTIES PROCESSORS 5)
 sr_build(clients 1800 LONG COMMAND test/build.sh client_tests chaos_client)
 sr_build(everything 1700 LONG COMMAND test/build.sh all)
+set(make make --no-print-directory -o setup -o erl -o priv JOBS=1)
+sr_build(prebuilt 1600 LONG NEEDS everything COMMAND ${make} static)
 
 # Each folder of ct/ has at least one of these.
 set(main_suites checkpoint child commands connected dist distributed_supervisor everyday exec
@@ -165,15 +167,16 @@ sr_system_test(deploys EXTRA LOCK checkout
 # ---- releases, packages and dependent projects -------------------------------------------------
 
 set(kind packages)
-set(make make --no-print-directory -o setup -o erl -o priv JOBS=1)
 sr_system_test(released_programs LONG COMMAND test/releases/run.sh)
 sr_system_test(released_tests LONG LOCK checkout COMMAND test/releases/tests.sh --slice)
 sr_system_test(own_tools LONG COMMAND test/packages/own_tools.sh)
 sr_system_test(docs LONG LOCK checkout COMMAND ${make} docs)
 # These run Ninja themselves, so they wait until the builds have ended.
-sr_system_test(packages EXTRA LOCK checkout NEEDS everything COMMAND ${make} test-packages)
-sr_system_test(dependency LONG LOCK checkout NEEDS everything COMMAND ${make} test-dependency)
-sr_system_test(app_package LONG LOCK checkout NEEDS everything COMMAND ${make} test-app-package)
+sr_system_test(packages EXTRA LOCK checkout NEEDS prebuilt COMMAND ${make} test-packages)
+sr_system_test(dependency LONG LOCK checkout NEEDS prebuilt COMMAND ${make} test-dependency)
+sr_system_test(app_package LONG LOCK checkout NEEDS prebuilt COMMAND ${make} test-app-package)
+sr_system_test(workers LONG NEEDS prebuilt COMMAND test/dependency/workers.sh)
+sr_system_test(workers-29 LONG NEEDS prebuilt COMMAND test/platforms/newest-elixir.sh workers)
 sr_system_test(example LONG COMMAND ${make} test-example)
 sr_system_test(example-29 EXTRA COMMAND test/platforms/newest-elixir.sh shop)
 

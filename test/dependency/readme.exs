@@ -19,7 +19,8 @@ import ExUnit.Assertions
 [_, server, tree, call] = Regex.run(~r/(.*^end\n)\n(.*)^(Supervisorring.call.*)/ms, pages)
 
 # The guides continue with the README's Page.
-[["cpp", page_class], ["sh", page_node]] = Enum.take(Terminal.blocks("guides/cpp-workers.md"), -2)
+[["cpp", page_class], ["sh", page_node], _release, _c_node] =
+  Enum.take(Terminal.blocks("guides/cpp-workers.md"), -4)
 
 [["elixir config", production], _bootstrap, ["sh", release], ["sh", job]] =
   Terminal.blocks("guides/deploying.md")

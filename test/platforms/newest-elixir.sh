@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs tests on the Elixir and OTP that `make newer-otp` installs.
 #
-#   newest-elixir.sh exunit | shop
+#   newest-elixir.sh exunit | shop | workers
 set -eu
 cd "$(dirname "$0")/../.."
 tools=$PWD/_build/otp
@@ -26,5 +26,6 @@ case $1 in
     ;;
   # conda-forge's OTP finds OpenSSL by a relative path, which its copy in a release loses.
   shop) LD_LIBRARY_PATH=$tools/29/lib elixir test/example/ticket_shop.exs ;;
-  *) echo "usage: $0 exunit | shop" >&2 && exit 2 ;;
+  workers) LD_LIBRARY_PATH=$tools/29/lib test/dependency/workers.sh once ;;
+  *) echo "usage: $0 exunit | shop | workers" >&2 && exit 2 ;;
 esac

@@ -1,0 +1,232 @@
+# Follows guides/cpp-workers.md with the package, and then tries the other kinds of project.
+# workers.sh starts it, in a folder that has the package as `supervisorring`.
+Code.require_file("terminal.exs", __DIR__)
+ExUnit.start(timeout: 900_000, seed: 0, trace: true, exclude: Enum.map(System.argv(), &:"#{&1}"))
+
+defmodule WorkersTest do
+  use ExUnit.Case
+  import Terminal, only: [run: 1, type: 2, edit: 3]
+
+  @home File.cwd!()
+  @dependency ~s({:supervisorring, path: "#{@home}/supervisorring"})
+  @compilers "compilers: [:supervisorring | Mix.compilers()], deps: deps()"
+
+  setup do
+    File.cd!(@home)
+  end
+
+  test "a Mix project lives through edits, mistakes, reloads and a moved release" do
+    [[_, project], [_, seats], [_, calls] | _] = guide = Terminal.blocks("guides/cpp-workers.md")
+    new_project("my_app --sup", @dependency)
+    File.cd!("my_app")
+    edit("mix.exs", ~r/def project do.*?\n  end/s, project)
+    write("config/runtime.exs", List.last(List.last(Terminal.blocks("README.md"))))
+    write("c_src/seats.cpp", seats)
+
+    iex = Terminal.open("iex --name dev1@127.0.0.1 -S mix")
+    assert type(iex, calls) =~ "bad_request"
+    edit_and_reload(iex)
+    make_mistakes(iex)
+    Port.close(iex)
+
+    supervisor = "children = [{Supervisorring, name: Shows, on_demand: :seats}"
+    edit("lib/my_app/application.ex", ~r/children = \[/, supervisor)
+    edit("test/my_app_test.exs", ~r/assert .*/, "assert {:ok, 48} = #{show("{:book, 2}")}")
+    # The copy saves compiling the dependency again.
+    assert run("cp -a _build/dev _build/test && mix test") =~ ~r/ 0 failures|Result: \d+ passed/
+    release(Enum.take(guide, -2))
+
+    # The dependency's folder may be read-only.
+    assert run("cd '#{@home}' && find supervisorring -newer unpacked") == ""
+  end
+
+  defp edit_and_reload(iex) do
+    pid = type(iex, "Process.whereis(Shows)")
+    write("c_src/more/the fee.h", "constexpr int kFee = 1;")
+    write("c_src/more/fee.cc", ~s[#include "the fee.h"\nint fee() { return kFee; }])
+    edit("c_src/seats.cpp", ~r/return state.free;/, "int fee(); return state.free + fee();")
+    assert recompile(iex) =~ "Reloaded"
+    assert type(iex, show(":available")) == "49"
+    refute recompile(iex) =~ ~r/Compiling|Reloaded/
+
+    # The header keeps its size and its time.
+    %{mtime: time} = File.stat!("c_src/more/the fee.h")
+    edit("c_src/more/the fee.h", ~r/1/, "2")
+    File.touch!("c_src/more/the fee.h", time)
+    assert compiled(recompile(iex)) == ["c_src/more/fee.cc"]
+    assert type(iex, show(":available")) == "50"
+
+    # An editor has been quicker.
+    edit("c_src/more/the fee.h", ~r/2/, "3")
+    run("mix compile")
+    assert compiled(recompile(iex)) == []
+    assert type(iex, show(":available")) == "51"
+    assert type(iex, "Process.whereis(Shows)") == pid
+  end
+
+  defp make_mistakes(iex) do
+    lost = "namespace supervisorring { class Term; }\nint price(supervisorring::Term*);"
+
+    for {code, said} <- [
+          {"int broken = ;", "c_src/bad.cpp:1:14: error"},
+          {lost <> "int cost = price(nullptr);", "price(supervisorring::Term*); link the source"},
+          {"int crash = (__builtin_trap(), 0);", "crash or hang while they are loaded"},
+          {~s[extern "C" void supervisorring_workers_abi() {}], "only one source can have"}
+        ] do
+      write("c_src/bad.cpp", code)
+      assert recompile(iex) =~ said
+      assert type(iex, show(":available")) == "51"
+    end
+
+    # The file that a restarted port program finds is the old one too.
+    type(iex, ~S[:os.cmd(~c"kill -9 #{:supervisorring_port.program().os_pid}")])
+    assert type(iex, show(":available")) == "51"
+    assert run("! mix compile") =~ "only one source"
+    File.rm!("c_src/bad.cpp")
+    refute recompile(iex) =~ "supervisorring:"
+  end
+
+  defp release([[_, start], [_, c_node]]) do
+    [build, "cd " <> folder, variables, daemon] = String.split(start, "\n", trim: true)
+    run("cp -a _build/dev _build/prod && #{build} && mv #{folder} ../moved && rm -r _build")
+    File.cd!("../moved")
+    run("#{variables}\n#{daemon}")
+    Terminal.open("#{variables}\n#{c_node}")
+
+    script = """
+    for id <- 1..30, do: 53 = Supervisorring.call(Shows, id, :available, 60_000)
+    [_, _] = Enum.uniq(for id <- 1..30, do: node(Supervisorring.whereis(Shows, id)))
+    """
+
+    run(
+      "#{variables}\ntimeout 120 sh -c 'until bin/my_app rpc \"$0\"; do sleep 1; done' '#{script}'"
+    )
+  end
+
+  test "an umbrella has the workers of its applications and of a dependency" do
+    new_project("shipped", @dependency)
+    add_class("shipped", "shipped")
+    File.mkdir!("shipped/priv")
+    run("mix new 'große Firma' --app company --umbrella")
+    File.cd!("große Firma/apps")
+    new_project("first", ~s({:shipped, path: "#{@home}/shipped"}))
+    add_class("first", "first")
+    write("first/priv/workers/other.so", "This is not ours, so no node loads it.")
+    new_project("second", @dependency)
+    add_class("second", "second")
+    File.cd!("..")
+
+    iex = Terminal.open("iex -S mix")
+    names = "for name <- [:shipped, :first, :second], do: "
+    type(iex, names <> "Supervisorring.start_link(name: name, on_demand: name)")
+    values = names <> "Supervisorring.call(name, 1, :value, 60_000)"
+    assert type(iex, values) == "[1, 1, 1]"
+
+    for value <- [2, 3] do
+      write("apps/first/c_src/value.cpp", "int value() { return #{value}; }")
+      assert compiled(recompile(iex)) == ["c_src/value.cpp"]
+      assert type(iex, values) == "[1, #{value}, 1]"
+    end
+
+    Port.close(iex)
+    run("mix clean")
+    assert Path.wildcard("apps/**/*.{so,json}") == ["apps/first/priv/workers/other.so"]
+    assert Path.wildcard("_build/dev/lib/{first,second}/**/*.o", match_dot: true) == []
+  end
+
+  @tag :once
+  test "flags, libraries and --force cause a build" do
+    new_project("flags", @dependency)
+    File.cd!("flags")
+    add_class(".", "flags")
+    write("c_src/.#value.cpp", "An editor has left this.")
+    write("c_src/value.cpp", ~s[#include <sqlite3.h>\nint value() { return sqlite3_sleep(0); }])
+    assert run("! CXX=missing mix compile") =~ "CXX names missing, which is not there"
+
+    set =
+      &edit("mix.exs", ~r/(supervisorring: .*, )?compilers:/, "supervisorring: #{&1}, compilers:")
+
+    set.(~s([cflags: "-g"]))
+    assert run("! mix compile") =~ "takes cxxflags and ldflags"
+
+    all = ["c_src/class.cpp", "c_src/value.cpp"]
+    set.(~S([ldflags: ["-lsqlite3"]]))
+    assert compiled(run("mix compile")) == all
+    assert run("ldd _build/dev/lib/flags/priv/workers/flags.so") =~ "libsqlite3"
+    assert compiled(run("mix compile")) == []
+    assert compiled(run("mix compile --force")) == all
+    set.(inspect(ldflags: "-lsqlite3\n", cxxflags: ~s(-O0 -DNAME='"a b"')))
+    assert compiled(run("mix compile")) == all
+    assert File.read!("compile_commands.json") =~ ~S("-O0", "-DNAME=\u0022a b\u0022", "-c")
+
+    File.rm_rf!("c_src")
+    run("mix compile")
+    assert Path.wildcard("_build/dev/lib/flags/priv/workers/*") == []
+  end
+
+  @tag :once
+  test "rebar3 builds a release" do
+    [_, hooks] = Enum.find(Terminal.blocks("guides/reference-cpp.md"), &(hd(&1) == "erlang parse"))
+    run("rebar3 new release shop && mkdir shop/_checkouts")
+    File.cd!("shop")
+    File.ln_s!("#{@home}/supervisorring", "_checkouts/supervisorring")
+    edit("rebar.config", ~r/\{deps, \[\]\}/, "{deps, [supervisorring]}")
+    edit("apps/shop/src/shop.app.src", ~r/stdlib/, "stdlib, supervisorring")
+    write("config/vm.args", "-name shop@127.0.0.1\n-setcookie shop\n")
+    write("apps/shop/rebar.config", hooks)
+    add_class("apps/shop", "shop")
+
+    run("rebar3 as prod release && mv _build/prod/rel/shop moved")
+    assert compiled(run("rebar3 as prod compile")) == []
+    run("rebar3 as prod clean")
+    assert Path.wildcard("{apps,_build}/**/*.{o,so}") == []
+
+    shell = Terminal.open("moved/bin/shop console")
+
+    Port.command(shell, """
+    supervisorring:start_link([{name, shop}, {on_demand, shop}]),
+    {value_is, supervisorring:call(shop, 1, value, 60000)}.
+    """)
+
+    assert Terminal.await(shell, ~r/value_is,\d|exception/) =~ "{value_is,1}"
+  end
+
+  defp new_project(arguments, dependency) do
+    run("mix new #{arguments}")
+    file = "#{hd(String.split(arguments))}/mix.exs"
+    edit(file, ~r/# \{:dep_from_hexpm.*/, dependency)
+    edit(file, ~r/deps: deps\(\)/, @compilers)
+  end
+
+  # A plain GenServer compiles in half the time of an Actor.
+  defp add_class(folder, name) do
+    write("#{folder}/c_src/value.cpp", "int value() { return 1; }")
+
+    write("#{folder}/c_src/class.cpp", """
+    #include <supervisorring/version.h>
+    #include <supervisorring/worker.h>
+    using namespace supervisorring;
+    int value();
+    struct Value : GenServer {
+      CallReaction handle_call(const Term&, const From&) override {
+        return reply(integer(value()));
+      }
+    };
+    SUPERVISORRING_WORKERS(registry) { registry.add<Value>("#{name}"); }
+    """)
+  end
+
+  defp write(file, text) do
+    File.mkdir_p!(Path.dirname(file))
+    File.write!(file, text)
+  end
+
+  defp recompile(iex) do
+    Port.command(iex, ~s[recompile()\nIO.puts(:stderr, "has " <> "recompiled")\n])
+    Terminal.await(iex, "has recompiled")
+  end
+
+  defp compiled(output), do: Enum.sort(List.flatten(Regex.scan(~r/Compiling \Kc_src\S+/, output)))
+
+  defp show(request), do: ~s[Supervisorring.call(Shows, "hamlet", #{request}, 60_000)]
+end

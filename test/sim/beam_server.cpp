@@ -30,7 +30,8 @@ class BeamServer : public BeamChild {
         state_.load(record[3]);
         ledger_.load(server::with_side_rows(record, result[1][1]));
         row_bytes_ = RequestTable::own_row_bytes_in(record[5]);
-        if (MessageTable::has_any(result[1][1])) messages(own, result[1][1]);
+        const auto side_rows = read_side_rows(result[1][1]);
+        if (MessageTable::has_any(side_rows)) messages(own, side_rows);
       }
       if (row_bytes_ > 0) check_last_row(own);
       else activate(own);
@@ -107,7 +108,7 @@ class BeamServer : public BeamChild {
     ledger_.answer(from, ok_answer(reply));
   }
 
-  MessageTable& messages(ProcessContext& context, const Term& side_rows = {}) {
+  MessageTable& messages(ProcessContext& context, std::span<const store::SideRow> side_rows = {}) {
     if (!messages_) messages_.emplace(binary(std::to_string(context.random())), side_rows);
     return *messages_;
   }
@@ -146,7 +147,8 @@ class BeamServer : public BeamChild {
       advance(own);
     };
     if (const auto write = ledger_.take_write(wall(context)))
-      ask_store(context, "commit_bytes", {Term(), write->record, write->edits}, written);
+      ask_store(context, "commit_bytes", {Term(), write->record_term(), write->edits_term()},
+                written);
     else if (stop_reason_) stop(context, *stop_reason_);
   }
 

@@ -154,7 +154,8 @@ void Scenario::await_empty_tables(const std::vector<std::string>& ids) {
   for (const std::string& id : ids) {
     const Term read =
         cluster_.rpc(names_.front(), "store", {tuple(atom("read"), atom("counters"), atom(id))});
-    if (!read.is_tagged("ok", 2) || (!read[1].is_nil() && MessageTable::has_any(read[1][1])))
+    if (!read.is_tagged("ok", 2) ||
+        (!read[1].is_nil() && MessageTable::has_any(read_side_rows(read[1][1]))))
       return fail("bank", id + " still has timers, messages or receipts");
   }
 }

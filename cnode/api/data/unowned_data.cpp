@@ -30,7 +30,7 @@ Term unowned_edit_failure(const StoreResult& result) {
 BackupRecord with_rows_of(const MessageTable& table, const ChildKey& child, const Term& saved) {
   std::vector<store::SideRow> rows = side_rows_in(saved[1]).value();
   std::erase_if(rows, [](const store::SideRow& row) { return kind_of_row(row.name).has_value(); });
-  const std::vector<store::SideRow> edited = side_rows_in(table.side_rows()).value();
+  const std::vector<store::SideRow> edited = table.side_rows();
   rows.insert(rows.end(), edited.begin(), edited.end());
   return {BackupRecord::Kind::state, child, Term(), store::Value::of(Bytes(saved[0].bytes())),
           std::move(rows)};
@@ -143,7 +143,7 @@ void UnownedData::edit_messages(ProcessContext& context, const ChildKey& child, 
     if (read.value().is_nil()) return then(in, atom("stale"));
     try {
       const Term origin = tuple(in.make_ref(), to_term(wall_ms(in)));
-      MessageTable table(binary(external_form(origin)), read.value()[1]);
+      MessageTable table(binary(external_form(origin)), read_side_rows(read.value()[1]));
       const Term reply = table.serve(change, wall_ms(in)).reply;
       if (!reply.is_atom("done")) return then(in, reply);
       table.commit();

@@ -343,8 +343,10 @@ void define_supervisorring(Node& node, const State& state) {
                             to_store_answer(std::move(done)));
   });
   define("commit_bytes", 6, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    auto write = ServerWrite::from(a[4], a[5]);
+    if (!write) return done(StoreResult::permanent("the server's record is malformed").to_term());
     state->committer.save(ctx, Committer::Source::beam_server, {a[0], a[1]}, role_of(a[2]), a[3],
-                          a[4], a[5], to_store_answer(std::move(done)));
+                          *std::move(write), to_store_answer(std::move(done)));
   });
   define("which_children", 1, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!a[0].is_atom()) return done(RpcError{atom("error"), atom("badarg")});

@@ -25,7 +25,7 @@ ChildKey child_in_name(const Term& name) {
 
 MessageRow message_row_in(const ChildKey& owner, const store::SideRow& row) {
   try {
-    return MessageRow::decode(side_rows_term({&row, 1})[0]);
+    return MessageRow::decode(row);
   } catch (const BadTerm& error) {
     throw admin::Refusal{ExitStatus::bad_input, "a saved message of " +
                                                     describe_child(owner.supervisor, owner.id) +
@@ -84,7 +84,7 @@ void Rename::rename_in_row(const ChildKey& owner, store::SideRow& stored) const 
   const Term renamed = tuple(to_, peer_id);
   row.queue = is_message ? RowQueue(tuple(row.queue.kind_name(), renamed))
                          : RowQueue(ReceiptKey{renamed, row.queue.receipt().origin});
-  stored = side_rows_in(list({row.encode()})).value().front();
+  stored = row.encode();
 }
 
 // A child that registers itself under the old name would not start. Any other use of that atom may

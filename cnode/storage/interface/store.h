@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/member/server_write.h"
 #include "cluster/member/store_result.h"
 #include "otp/node/process.h"
 #include "storage/interface/keys.h"
@@ -133,12 +134,9 @@ class Store {
 
 Result<Term> decode_state(BytesView);
 
-// A SideRow is {Name, Due, Bytes}, and Edits are {Erase :: [Name], Put :: [SideRow]}. To erase
-// the name <<"k">> is to erase all lazy rows. The readers return nullopt for anything else.
-Term side_rows_term(std::span<const store::SideRow>);
-std::optional<std::vector<store::SideRow>> side_rows_in(const Term&);
-std::optional<Commit> commit_in(const Term& bytes, const Term& edits);
-// A query is {names, [Name]} or {first | last, Count, From, End}.
+// Takes the edits of a ServerWrite.
+Commit commit_of(BytesView state, store::SideRowEdits);
+// A query is {names, [Name]} or {first | last, Count, From, End}. Anything else gives nullopt.
 std::optional<store::RowQuery> row_query_in(const Term&);
 
 }  // namespace supervisorring

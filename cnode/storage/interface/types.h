@@ -11,6 +11,7 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/member/side_rows.h"
 #include "cluster/views/epoch.h"
 
 namespace supervisorring {
@@ -53,19 +54,6 @@ struct Value {
 // Returns why the value is too large, if it is.
 std::optional<std::string> check_size(const Value&);
 
-// Milliseconds since 1970.
-enum class DueTime : std::int64_t { never = 0 };
-
-// A row that is written atomically with a state, at a cost that does not depend on the other rows.
-// Users of the store tell their kinds of rows apart by a prefix of the name.
-struct SideRow {
-  std::string name;
-  DueTime due = DueTime::never;
-  std::string bytes;
-
-  std::size_t size() const { return name.size() + sizeof(due) + bytes.size(); }
-  bool operator==(const SideRow&) const = default;
-};
 Checksum checksum_of(const SideRow&);
 
 // A lazy row is not loaded with its state, but read on demand. The names of such rows are those
@@ -83,14 +71,6 @@ struct RowRange {
 };
 // Selects lazy rows by their names, or by a range.
 using RowQuery = std::variant<std::vector<std::string>, RowRange>;
-
-// The rows are erased first, and then put in their order.
-struct SideRowEdits {
-  std::vector<std::string> erase;
-  std::vector<SideRow> put;
-
-  bool empty() const { return erase.empty() && put.empty(); }
-};
 
 // An entry of the index by due time. It is only a hint, so claim the key and read the row.
 struct DueRow {

@@ -33,6 +33,14 @@ Store::Answer counting_save(ProcessContext& context, const SupervisorState& sup,
   };
 }
 
+std::optional<spliced::Update> spliced_update(const ServerWrite::Record& record) {
+  if (const auto* const base = std::get_if<ServerWrite::Base>(&record))
+    return spliced::with_base(base->bytes.bytes());
+  if (const auto* const splice = std::get_if<ServerWrite::Splice>(&record))
+    return spliced::with_delta(splice->head.bytes(), splice->delta.bytes());
+  return std::nullopt;
+}
+
 }  // namespace
 
 void Committer::commit(ProcessContext& context, Source source, const ChildKey& child, Role role,
@@ -41,29 +49,24 @@ void Committer::commit(ProcessContext& context, Source source, const ChildKey& c
   submit(context, source, child, role, part, std::move(change), size, std::move(then));
 }
 
-// A candidate's write is answered before it is made, so it must not depend on what is stored.
 void Committer::save(ProcessContext& context, Source source, const ChildKey& child, Role role,
-                     const Term& part, const Term& record, const Term& edits, Store::Answer then) {
-  const bool is_base = record.is_tagged("base", 2) && record[1].is_binary();
-  const bool is_splice =
-      record.is_tagged("splice", 3) && record[1].is_binary() && record[2].is_binary();
-  std::optional<spliced::Update> update;
-  if ((is_base || is_splice) && role == Role::holder)
-    update = is_base ? spliced::with_base(record[1].bytes())
-                     : spliced::with_delta(record[1].bytes(), record[2].bytes());
-  if (is_splice && !update) return then(context, StoreError::needs_whole);
+                     const Term& part, ServerWrite write, Store::Answer then) {
+  // A candidate's write is answered before it is made, so it must not depend on what is stored.
+  auto update = role == Role::holder ? spliced_update(write.record) : std::nullopt;
+  if (!update) {
+    const Term* const whole = write.whole_bytes();
+    if (whole == nullptr) return then(context, StoreError::needs_whole);
+    return commit(context, source, child, role, part,
+                  commit_of(whole->bytes(), std::move(write.edits)), std::move(then));
+  }
 
-  const Term& whole = is_base ? record[1] : record;
-  const Term value = update ? binary(*update->head.bytes) : whole;
-  auto change = commit_in(value, edits);
-  if (!change) return then(context, StoreResult::permanent("the server's record is malformed"));
-  if (!update)
-    return commit(context, source, child, role, part, *std::move(change), std::move(then));
-  std::ranges::move(update->rows, std::back_inserter(change->edits.put));
-  submit(context, source, child, role, part, *std::move(change), update->state_size,
+  const Term head = binary(*update->head.bytes);
+  std::ranges::move(update->rows, std::back_inserter(write.edits.put));
+  submit(context, source, child, role, part, commit_of(head.bytes(), std::move(write.edits)),
+         update->state_size,
          // The server gets the new head, on which its next splice builds.
-         [value, then = std::move(then)](ProcessContext& in, const StoreResult& result) {
-           then(in, result ? StoreResult::ok(value) : result);
+         [head, then = std::move(then)](ProcessContext& in, const StoreResult& result) {
+           then(in, result ? StoreResult::ok(head) : result);
          });
 }
 

@@ -28,8 +28,8 @@ class Committer {
   void commit(ProcessContext&, Source, const ChildKey&, Role, const Term& part, Commit,
               Store::Answer);
   // The same for a server's write, which may be a splice (docs/internals/splices.md).
-  void save(ProcessContext&, Source, const ChildKey&, Role, const Term& part, const Term& record,
-            const Term& edits, Store::Answer);
+  void save(ProcessContext&, Source, const ChildKey&, Role, const Term& part, ServerWrite,
+            Store::Answer);
   // Answers as Store::read_rows() does.
   void read_rows(ProcessContext&, const ChildKey&, Role, const Term& query, Store::Answer);
 

@@ -25,18 +25,20 @@ constexpr Duration kLongestEdit = std::chrono::seconds(30);
 bool is_purge(const Term& change) { return change[2] == list({atom("purge")}); }
 
 // Returns the reply and the edits. A purge also takes rows that cannot be read. Throws BadTerm.
-std::pair<Term, Term> edited_rows(ProcessContext& context, const Term& rows, const Term& change) {
+std::pair<Term, store::SideRowEdits> edited_rows(ProcessContext& context,
+                                                 std::span<const store::SideRow> rows,
+                                                 const Term& change) {
   if (!is_purge(change)) {
     const Term origin = tuple(context.make_ref(), to_term(wall_ms(context)));
     MessageTable table(binary(external_form(origin)), rows);
     const Term reply = table.serve(change, wall_ms(context)).reply;
     return {reply, table.commit()};
   }
-  std::vector<Term> erased;
-  for (const Term& row : rows.elements())
-    if (const auto kind = kind_of_row(row[0].bytes()); kind && kind != RowKind::receipt)
-      erased.push_back(row[0]);
-  return {atom("done"), tuple(Term::list(std::move(erased)), Term())};
+  store::SideRowEdits edits;
+  for (const store::SideRow& row : rows)
+    if (const auto kind = kind_of_row(row.name); kind && kind != RowKind::receipt)
+      edits.erase.push_back(row.name);
+  return {atom("done"), std::move(edits)};
 }
 
 Term edit_failure(const StoreResult& result) {
@@ -141,11 +143,10 @@ void MessageEditor::write(ProcessContext& context, const Term& id,
     if (!read) return conclude(own, edit_failure(read));
     if (!is_starting()) return conclude(own, error_answer(atom("terminated")));
     try {
-      const auto edited =
-          edited_rows(own, read.value().is_nil() ? Term() : read.value()[1], edit->change);
-      if (read.value().is_nil() || !edited.first.is_atom("done"))
-        return conclude(own, edited.first);
-      const Commit commit = commit_in(read.value()[0], edited.second).value();
+      const auto rows = read_side_rows(read.value().is_nil() ? Term() : read.value()[1]);
+      const auto [reply, edits] = edited_rows(own, rows, edit->change);
+      if (read.value().is_nil() || !reply.is_atom("done")) return conclude(own, reply);
+      const Commit commit = commit_of(read.value()[0].bytes(), edits);
       const auto written =
           in_this_process(own, [conclude](ProcessContext& in, const StoreResult& result) {
             conclude(in, result ? atom("done") : edit_failure(result));

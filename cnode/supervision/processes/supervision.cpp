@@ -79,13 +79,13 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
         commit_for_caller(context, *state_, sup, {store::Value::of(external_form(state))},
                           std::move(then));
       });
-  native.set_commit([this](ProcessContext& context, const Term& sup, const Term& record,
-                           const Term& edits, StoreAnswer then) {
-    const auto child = calling_child(context, state_->supervisors.find(sup));
-    if (!child) return then(context, StoreError::no_supervisor);
-    state_->committer.save(context, Committer::Source::native, child->key, child->role, Term(),
-                           record, edits, answer_in_caller(context, std::move(then)));
-  });
+  native.set_commit(
+      [this](ProcessContext& context, const Term& sup, const ServerWrite& write, StoreAnswer then) {
+        const auto child = calling_child(context, state_->supervisors.find(sup));
+        if (!child) return then(context, StoreError::no_supervisor);
+        state_->committer.save(context, Committer::Source::native, child->key, child->role, Term(),
+                               write, answer_in_caller(context, std::move(then)));
+      });
   native.set_read_rows(
       [this](ProcessContext& context, const Term& sup, const Term& query, StoreAnswer then) {
         const auto child = calling_child(context, state_->supervisors.find(sup));

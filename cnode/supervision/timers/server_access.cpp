@@ -39,8 +39,8 @@ Result<std::vector<MessageRow>> message_rows_in(const StoreResult& read,
   std::vector<MessageRow> rows;
   if (read.value().is_nil()) return rows;
   try {
-    for (const Term& side_row : read.value()[1].elements())
-      if (const auto kind = kind_of_row(side_row[0].bytes()); kind && (!only || kind == only))
+    for (const store::SideRow& side_row : read_side_rows(read.value()[1]))
+      if (const auto kind = kind_of_row(side_row.name); kind && (!only || kind == only))
         rows.push_back(MessageRow::decode(side_row));
   } catch (const BadTerm& error) { return Error{error.what()}; }
   return rows;

@@ -16,6 +16,7 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/member/server_write.h"
 #include "cluster/member/store_result.h"
 #include "otp/node/process.h"
 #include "otp/term/durations.h"
@@ -59,7 +60,7 @@ class NativeRuntime {
   void set_checkpoint(Checkpoint);  // before the first child starts
   // The same. It saves the encoded record of a server on demand, with the edits of its side rows.
   using CommitServer = std::function<void(ProcessContext&, const Term& supervisor,
-                                          const Term& record, const Term& edits, StoreAnswer then)>;
+                                          const ServerWrite&, StoreAnswer then)>;
   void set_commit(CommitServer);
   // The same. They read the rows of such a server, and tell whether it is a handoff's candidate.
   using ReadRows = std::function<void(ProcessContext&, const Term& supervisor, const Term& query,

@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "cluster/member/server_write.h"
 #include "worker/rows/row_query.h"
 
 namespace supervisorring {
@@ -13,8 +14,8 @@ class MemoryRows {
   // REQUIRES: none of them is deleted.
   explicit MemoryRows(RowChanges rows) : rows_(std::move(rows)) {}
 
-  // Takes the edits of storage/interface/store.h, and ignores those of other side rows.
-  void write(const Term& edits);
+  // Ignores the edits of other side rows.
+  void write(const store::SideRowEdits&);
   // Returns side rows, as Store::read_rows() does.
   Term read(const RowsQuery&) const;
   const RowChanges& all() const { return rows_; }

@@ -17,12 +17,12 @@ void UnsavedRows::show_to(RowRead& read) const {
   }
 }
 
-void UnsavedRows::begin_write(std::vector<Term>& erased, std::vector<Term>& put) {
+void UnsavedRows::begin_write(store::SideRowEdits& edits) {
   writing_ = std::exchange(next_, {});
-  if (writing_.deletes_all) erased.push_back(binary(row_format::kAllRows));
+  if (writing_.deletes_all) edits.erase.emplace_back(row_format::kAllRows);
   for (const auto& [name, bytes] : writing_.changes) {
-    if (bytes.is_nil()) erased.push_back(binary(name));
-    else put.push_back(tuple(binary(name), integer(0), bytes));  // Nothing is due for a row.
+    if (bytes.is_nil()) edits.erase.push_back(name);
+    else edits.put.push_back({name, store::DueTime::never, Bytes(bytes.bytes())});
   }
 }
 

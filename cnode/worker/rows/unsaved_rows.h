@@ -2,8 +2,7 @@
 // them. It is a part of the ledger.
 #pragma once
 
-#include <vector>
-
+#include "cluster/member/side_rows.h"
 #include "worker/rows/row_read.h"
 
 namespace supervisorring {
@@ -15,8 +14,8 @@ class UnsavedRows {
   void delete_all() { next_ = {.deletes_all = true}; }
   void show_to(RowRead&) const;
 
-  // Appends to the edits (storage/interface/store.h) of a write that begins.
-  void begin_write(std::vector<Term>& erased, std::vector<Term>& put);
+  // Appends to the edits of a write that begins.
+  void begin_write(store::SideRowEdits&);
   // The store makes a candidate's write only after its answer. So its changes stay unsaved, and go
   // with the next write again.
   enum class Made : bool { later, yes };

@@ -79,17 +79,17 @@ RowQueue::RowQueue(Term queue) : term_(std::move(queue)), kind_(kind_of_queue(te
 RowQueue::RowQueue(const ReceiptKey& key)
     : RowQueue(tuple(atom("receipt"), tuple(key.sender, key.origin))) {}
 
-MessageRow MessageRow::decode(const Term& side_row) {
-  const Result<Term> decoded = decode_whole(side_row[2].bytes());
+MessageRow MessageRow::decode(const store::SideRow& side_row) {
+  const Result<Term> decoded = decode_whole(side_row.bytes);
   if (!decoded) throw BadTerm(decoded.error());
   const Term& content = *decoded;
   expect_of_row(content.is_tuple(4) && content[0] == integer(kMessageRowFormat),
                 "a row of format 1", content);
   std::uint64_t number = 0;
-  for (const char byte : side_row[0].bytes().substr(1))
+  for (const char byte : BytesView(side_row.name).substr(1))
     number = number << 8 | static_cast<unsigned char>(byte);
   return checked_row(RowQueue(content[1]), static_cast<std::int64_t>(number), content[2],
-                     WallMs{side_row[1].to_int64()}, content[3]);
+                     static_cast<WallMs>(side_row.due), content[3]);
 }
 
 MessageRow MessageRow::from_listing(RowQueue queue, const Term& listed) {
@@ -98,19 +98,19 @@ MessageRow MessageRow::from_listing(RowQueue queue, const Term& listed) {
 }
 
 // The notes are stored in the id, where release 0.4 keeps them without looking at them.
-Term MessageRow::encode() const {
+store::SideRow MessageRow::encode() const {
   const Term* const notes = notes_map(body);
   const Term stored_id =
       notes != nullptr ? tuple(id.origin, integer(id.counter), *notes) : id.term();
   const Term content =
       tuple(integer(kMessageRowFormat), queue.term(), stored_id, without_notes(body));
-  return tuple(name(), to_term(due), binary(external_form(content)));
+  return {name(), static_cast<store::DueTime>(due), external_form(content)};
 }
 
-Term MessageRow::name() const {
+std::string MessageRow::name() const {
   Bytes bytes(1, static_cast<char>(queue.kind()));
   for (int shift = 56; shift >= 0; shift -= 8) bytes.push_back(static_cast<char>(number >> shift));
-  return binary(bytes);
+  return bytes;
 }
 
 RowNotes RowNotes::in(const Term& body) {

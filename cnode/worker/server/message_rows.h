@@ -6,6 +6,7 @@
 #include <optional>
 #include <string_view>
 
+#include "cluster/member/server_write.h"
 #include "supervisorring/term.h"
 #include "worker/server/server_protocol.h"
 
@@ -79,13 +80,13 @@ struct MessageRow {
   WallMs due{};
   Term body;
 
-  // Takes a side row of storage/interface/store.h. Throws BadTerm if it is of another format.
-  static MessageRow decode(const Term& side_row);
+  // Throws BadTerm if the row is of another format.
+  static MessageRow decode(const store::SideRow&);
   // Takes an element of a table's listing. Throws BadTerm.
   static MessageRow from_listing(RowQueue, const Term& listed);
   Term listed() const { return tuple(integer(number), id.term(), to_term(due), body); }
-  Term encode() const;
-  Term name() const;
+  store::SideRow encode() const;
+  std::string name() const;
 
   // The guard and the operations that refer to this row.
   Term is_present() const { return tuple(atom("has"), integer(number), id.term()); }

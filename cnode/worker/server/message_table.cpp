@@ -18,26 +18,27 @@ constexpr std::size_t kListedQueues = 128, kListedRows = 256;
 
 }  // namespace
 
-MessageTable::MessageTable(Term origin, const Term& side_rows) : origin_(std::move(origin)) {
-  for (const Term& side_row : side_rows.elements()) {
-    if (!kind_of_row(side_row[0].bytes())) continue;
+MessageTable::MessageTable(Term origin, std::span<const store::SideRow> side_rows)
+    : origin_(std::move(origin)) {
+  for (const store::SideRow& side_row : side_rows) {
+    if (!kind_of_row(side_row.name)) continue;
     const MessageRow row = MessageRow::decode(side_row);
-    replace(row.number, Entry{row, side_row[2].bytes().size()});
+    replace(row.number, Entry{row, side_row.bytes.size()});
     next_ = std::max(next_, row.number + 1);
   }
 }
 
-bool MessageTable::has_any(const Term& side_rows) {
-  return std::ranges::any_of(side_rows.elements(), [](const Term& side_row) {
-    return kind_of_row(side_row[0].bytes()).has_value();
+bool MessageTable::has_any(std::span<const store::SideRow> side_rows) {
+  return std::ranges::any_of(side_rows, [](const store::SideRow& side_row) {
+    return kind_of_row(side_row.name).has_value();
   });
 }
 
-Term MessageTable::side_rows() const {
-  std::vector<Term> encoded;
+std::vector<store::SideRow> MessageTable::side_rows() const {
+  std::vector<store::SideRow> encoded;
   encoded.reserve(rows_.size());
   for (const auto& [number, entry] : rows_) encoded.push_back(entry.row.encode());
-  return Term::list(std::move(encoded));
+  return encoded;
 }
 
 bool MessageTable::has_dead_letters() const {
@@ -217,7 +218,7 @@ server::Fullness MessageTable::fullness() const {
 
 bool MessageTable::put(const MessageRow& row, Limit limit) {
   check_row(row);
-  const std::size_t bytes = row.encode()[2].bytes().size();
+  const std::size_t bytes = row.encode().bytes.size();
   const auto old = rows_.find(row.number);
   const bool is_new = old == rows_.end();
   if ((limit == Limit::always || (is_new && limit == Limit::for_new_rows)) &&
@@ -268,15 +269,15 @@ std::optional<MessageTable::Entry> MessageTable::replace(std::int64_t number,
   return old;
 }
 
-Term MessageTable::commit() {
+store::SideRowEdits MessageTable::commit() {
   before_job_.reset();
-  std::vector<Term> erased, written;
+  store::SideRowEdits edits;
   for (const auto& [number, old] : std::exchange(undo_, {})) {
     if (const auto found = rows_.find(number); found != rows_.end())
-      written.push_back(found->second.row.encode());
-    else if (old) erased.push_back(old->row.name());
+      edits.put.push_back(found->second.row.encode());
+    else if (old) edits.erase.push_back(old->row.name());
   }
-  return tuple(Term::list(std::move(erased)), Term::list(std::move(written)));
+  return edits;
 }
 
 void MessageTable::roll_back() {

@@ -23,8 +23,8 @@ namespace supervisorring {
 class MessageTable {
  public:
   // `origin` is a binary that no other instance of this server has had.
-  MessageTable(Term origin, const Term& side_rows);
-  static bool has_any(const Term& side_rows);
+  MessageTable(Term origin, std::span<const store::SideRow>);
+  static bool has_any(std::span<const store::SideRow>);
 
   // Returns the operations for a handler.
   static Term tell(const Term& target, const Term& message, WallMs now, const RetryPolicy& = {});
@@ -52,14 +52,13 @@ class MessageTable {
   Served serve(const Term& request, WallMs now);
 
   bool is_staged() const { return !undo_.empty(); }
-  // Returns the edits of storage/interface/store.h.
-  Term commit();
+  store::SideRowEdits commit();
   void roll_back();
 
   bool empty() const { return rows_.empty(); }
   bool has_dead_letters() const;
   server::Fullness fullness() const;
-  Term side_rows() const;
+  std::vector<store::SideRow> side_rows() const;
 
  private:
   enum class Limit : std::uint8_t { never, for_new_rows, always };

@@ -20,17 +20,34 @@ constexpr std::size_t kMaxFailures = 16;
 // A later horizon would refuse even the dispatcher's requests.
 constexpr Duration kMostHorizonAhead = 2 * server::kClockSkew;
 
-Term reply_row_name(std::uint64_t number) {
-  Bytes name = "r";
-  for (int shift = 56; shift >= 0; shift -= 8) name.push_back(static_cast<char>(number >> shift));
-  return binary(name);
-}
-
-std::uint64_t reply_row_number(BytesView name) {
+// An entry in a side row of its own.
+struct ReplyRow {
+  Term key;
+  RequestEntry entry;
   std::uint64_t number = 0;
-  for (const char byte : name.substr(1)) number = number << 8 | static_cast<unsigned char>(byte);
-  return number;
-}
+
+  static bool is_one(const store::SideRow& row) { return row.name.starts_with('r'); }
+  static std::string name_of(std::uint64_t number) {
+    std::string name = "r";
+    for (int shift = 56; shift >= 0; shift -= 8) name.push_back(static_cast<char>(number >> shift));
+    return name;
+  }
+
+  // Returns nullopt if its bytes are no term, and throws BadTerm if they are another one.
+  static std::optional<ReplyRow> decode(const store::SideRow& row) {
+    const Result<Term> content = decode_whole(row.bytes);
+    if (!content) return std::nullopt;
+
+    ReplyRow reply{(*content)[0], RequestEntry::from((*content)[1])};
+    for (const char byte : BytesView(row.name).substr(1))
+      reply.number = reply.number << 8 | static_cast<unsigned char>(byte);
+    return reply;
+  }
+  // A reply needs nobody to wake up for it, so its row has no due time.
+  store::SideRow encode() const {
+    return {name_of(number), store::DueTime::never, external_form(tuple(key, entry.term()))};
+  }
+};
 
 // An idempotency key may be, and with it the keys of its inner calls.
 bool may_be_reused(const Term& key) {
@@ -39,23 +56,17 @@ bool may_be_reused(const Term& key) {
   return !outermost->is_reference();
 }
 
-// Returns {Key, {Until, Result}}, or [].
-Term reply_in(const Term& row) {
-  const Result<Term> content = decode_whole(row[2].bytes());
-  return content ? *content : Term();
-}
-
 }  // namespace
 
-RequestTable::RequestTable(const Term& horizon, const Term& entries, const Term& side_rows)
+RequestTable::RequestTable(const Term& horizon, const Term& entries,
+                           std::span<const store::SideRow> side_rows)
     : horizon_{horizon.to_int64()} {
-  for (const Term& row : side_rows.elements()) {
-    if (!row[0].bytes().starts_with('r')) continue;
-    const Term reply = reply_in(row);
-    forget(reply[0]);
-    add_row(reply[0], {{WallMs{reply[1][0].to_int64()}, reply[1][1]},
-                       reply_row_number(row[0].bytes()),
-                       row[2].bytes().size()});
+  for (const store::SideRow& row : side_rows) {
+    if (!ReplyRow::is_one(row)) continue;
+    const auto reply = ReplyRow::decode(row);
+    if (!reply) throw BadTerm("a saved reply cannot be read");
+    forget(reply->key);
+    add_row(reply->key, {reply->entry, reply->number, row.bytes.size()});
   }
   for (const auto& [key, entry] : entries.pairs()) {
     if (key.is_atom(server::kDeletedMark)) is_deleted_ = true;
@@ -141,7 +152,7 @@ void RequestTable::forget(const Term& key) {
   if (found.empty()) return;
   const Row& row = found.mapped();
   row_bytes_ -= row.bytes;
-  erased_.push_back(reply_row_name(row.number));
+  erased_.push_back(ReplyRow::name_of(row.number));
   by_expiry_.erase({row.entry.until, row.number});
 }
 
@@ -160,46 +171,46 @@ void RequestTable::prune(WallMs now) {
   });
 }
 
-std::pair<Bytes, Term> RequestTable::take_write(WallMs now, std::size_t room) {
+std::pair<Bytes, store::SideRowEdits> RequestTable::take_write(WallMs now, std::size_t room) {
   prune(now);
   Bytes bytes = encoded();
   const auto lasts = [](const auto& each) { return !each.first.is_reference(); };
-  std::vector<Term> put;
+  std::vector<store::SideRow> put;
   if (bytes.size() > std::min(room, kMaxInlineBytes) ||
       std::ranges::count_if(inline_, lasts) > kMaxLastingInline) {
     for (const auto& [key, entry] : std::exchange(inline_, {})) {
-      put.push_back(row_term(key, entry, next_row_));
-      add_row(key, {entry, next_row_, put.back()[2].bytes().size()});
+      put.push_back(ReplyRow{key, entry, next_row_}.encode());
+      add_row(key, {entry, next_row_, put.back().bytes.size()});
     }
     bytes = encoded();
   }
-  return {std::move(bytes),
-          tuple(Term::list(std::exchange(erased_, {})), Term::list(std::move(put)))};
+  return {std::move(bytes), {std::exchange(erased_, {}), std::move(put)}};
 }
 
-std::optional<Term> RequestTable::without_largest(const Term& edits) {
-  const auto size_of = [](const Term& row) {
-    return row[0].bytes().starts_with('r') ? row[2].bytes().size() : 0;
+bool RequestTable::drop_largest(store::SideRowEdits& edits) {
+  const auto size_of = [](const store::SideRow& row) {
+    return ReplyRow::is_one(row) ? row.bytes.size() : 0;
   };
-  std::vector<Term> put(edits[1].elements().begin(), edits[1].elements().end());
   std::size_t largest = 0;
-  for (const Term& row : put) largest = std::max(largest, size_of(row));
+  for (const store::SideRow& row : edits.put) largest = std::max(largest, size_of(row));
   // A smaller reply may have been saved inline before. Halving keeps the attempts few.
   const std::size_t most = std::max(kMaxInlineBytes, largest / 2);
+
+  const Term lost = server::failed(atom("reply_lost"));
   bool has_dropped = false;
-  for (Term& row : put) {
-    const Term reply = size_of(row) > most ? reply_in(row) : Term();
-    const Term lost = server::failed(atom("reply_lost"));
-    if (reply.is_nil() || reply[1][1] == lost) continue;
+  for (store::SideRow& row : edits.put) {
+    auto reply = size_of(row) > most ? ReplyRow::decode(row) : std::nullopt;
+    if (!reply || reply->entry.result == lost) continue;
     has_dropped = true;
-    const Entry entry{WallMs{reply[1][0].to_int64()}, lost};
-    row = row_term(reply[0], entry, reply_row_number(row[0].bytes()));
-    if (const auto known = rows_.find(reply[0]); known != rows_.end()) {
+    reply->entry.result = lost;
+    row = reply->encode();
+
+    if (const auto known = rows_.find(reply->key); known != rows_.end()) {
       row_bytes_ -= known->second.bytes - size_of(row);
-      known->second = {entry, known->second.number, size_of(row)};
+      known->second = {reply->entry, known->second.number, size_of(row)};
     }
   }
-  return has_dropped ? std::optional(tuple(edits[0], Term::list(std::move(put)))) : std::nullopt;
+  return has_dropped;
 }
 
 Bytes RequestTable::encoded() const {
@@ -211,8 +222,7 @@ Bytes RequestTable::encoded() const {
 
 Term RequestTable::to_term() const {
   std::vector<Term::Pair> pairs;
-  for (const auto& [key, entry] : inline_)
-    pairs.emplace_back(key, tuple(supervisorring::to_term(entry.until), entry.result));
+  for (const auto& [key, entry] : inline_) pairs.emplace_back(key, entry.term());
   if (is_deleted_)
     pairs.emplace_back(atom(server::kDeletedMark), tuple(integer(0), tuple(atom("ok"), Term())));
   if (own_row_bytes_ > 0)
@@ -221,16 +231,11 @@ Term RequestTable::to_term() const {
   return Term::map(std::move(pairs));
 }
 
-// A reply needs nobody to wake up for it, so its row has no due time.
-Term RequestTable::row_term(const Term& key, const Entry& entry, std::uint64_t number) {
-  const Term content = tuple(key, tuple(supervisorring::to_term(entry.until), entry.result));
-  return tuple(reply_row_name(number), integer(0), binary(external_form(content)));
-}
-
-Term RequestTable::side_rows() const {
-  std::vector<Term> rows;
-  for (const auto& [key, row] : rows_) rows.push_back(row_term(key, row.entry, row.number));
-  return Term::list(std::move(rows));
+std::vector<store::SideRow> RequestTable::side_rows() const {
+  std::vector<store::SideRow> rows;
+  for (const auto& [key, row] : rows_)
+    rows.push_back(ReplyRow{key, row.entry, row.number}.encode());
+  return rows;
 }
 
 }  // namespace supervisorring

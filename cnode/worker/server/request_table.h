@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/member/server_write.h"
 #include "supervisorring/term.h"
 #include "worker/server/server_protocol.h"
 
@@ -23,11 +24,21 @@ namespace supervisorring {
 
 enum class Admission : std::uint8_t { fresh, retry, refusal };
 
+// What a server remembers of a request.
+struct RequestEntry {
+  WallMs until;
+  Term result;  // {ok, Reply} or {failed, Reason}
+
+  // Throws BadTerm.
+  static RequestEntry from(const Term& entry) { return {WallMs{entry[0].to_int64()}, entry[1]}; }
+  Term term() const { return tuple(to_term(until), result); }
+};
+
 class RequestTable {
  public:
   RequestTable() = default;
   // Throws BadTerm unless the terms are like those of horizon(), to_term() and side_rows().
-  RequestTable(const Term& horizon, const Term& entries, const Term& side_rows);
+  RequestTable(const Term& horizon, const Term& entries, std::span<const store::SideRow>);
 
   // Unless the request is fresh it must not run, and gets that result.
   std::pair<Admission, Term> check(const Term& key, WallMs expires, WallMs now);
@@ -51,24 +62,21 @@ class RequestTable {
   // Reads that entry. Throws BadTerm unless the map is like a result of to_term().
   static std::size_t own_row_bytes_in(const Term& entries);
 
-  // Returns the encoded horizon and inline entries, and the edits (storage/interface/store.h) that
-  // have to commit with them. `room` is what the state leaves of the record.
-  std::pair<Bytes, Term> take_write(WallMs now, std::size_t room);
-  // Returns those edits with `reply_lost` in place of their largest replies, or nullopt if they
-  // have no large one.
-  std::optional<Term> without_largest(const Term& edits);
+  // Returns the encoded horizon and inline entries, and the edits that have to commit with them.
+  // `room` is what the state leaves of the record.
+  std::pair<Bytes, store::SideRowEdits> take_write(WallMs now, std::size_t room);
+  // Puts `reply_lost` in place of the largest replies of those edits. Returns false if they have no
+  // large one.
+  bool drop_largest(store::SideRowEdits&);
 
   server::Fullness fullness() const;
   WallMs horizon_at(WallMs now) const;
   Term horizon() const { return supervisorring::to_term(horizon_); }
   Term to_term() const;  // the inline entries
-  Term side_rows() const;
+  std::vector<store::SideRow> side_rows() const;
 
  private:
-  struct Entry {
-    WallMs until;
-    Term result;  // {ok, Reply} or {failed, Reason}
-  };
+  using Entry = RequestEntry;
   struct Row {
     Entry entry;
     std::uint64_t number;
@@ -78,7 +86,6 @@ class RequestTable {
     Term key, result;
   };
 
-  static Term row_term(const Term& key, const Entry&, std::uint64_t number);
   void add_row(const Term& key, Row);
   bool is_full() const;
   void prune(WallMs now);
@@ -93,7 +100,7 @@ class RequestTable {
   std::map<std::pair<WallMs, std::uint64_t>, Term> by_expiry_;  // the keys of `rows_`
   std::size_t row_bytes_ = 0;
   std::uint64_t next_row_ = 0;
-  std::vector<Term> erased_;  // names, for the next write
+  std::vector<std::string> erased_;  // names, for the next write
   std::vector<Failure> failures_;
 };
 

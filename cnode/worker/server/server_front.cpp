@@ -274,7 +274,7 @@ void ServerFront::begin_write(ProcessContext& context, const ServerLedger::Write
       ledger_.has_unsaved_rows() && child_.runtime_.is_candidate(context, supervisor);
   const auto made = is_late ? UnsavedRows::Made::later : UnsavedRows::Made::yes;
   child_.runtime_.commit(
-      context, supervisor, write.record, write.edits,
+      context, supervisor, write,
       [this, made, began = context.time().now, bytes = static_cast<std::int64_t>(write.size)](
           ProcessContext& own, const StoreResult& result) {
         const Duration took = own.time().now - began;

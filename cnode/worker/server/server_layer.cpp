@@ -178,12 +178,12 @@ Term ServerLayer::state_in(const Term& record) {
 
 server_report::Contents ServerLayer::last_good() const {
   const Term parts = version_and_state(state_);
-  return {parts[0], parts[1], messages_ ? messages_->side_rows() : Term()};
+  return {parts[0], parts[1], messages_ ? messages_->side_rows() : std::vector<store::SideRow>()};
 }
 
 // ---- timers and messages ---------------------------------------------------------------------
 
-MessageTable& ServerLayer::messages(const Term& side_rows) {
+MessageTable& ServerLayer::messages(std::span<const store::SideRow> side_rows) {
   if (messages_) return *messages_;
   const Term origin = tuple(strand_.make_ref(), to_term(wall_time(strand_)));
   messages_ = std::make_unique<MessageTable>(binary(external_form(origin)), side_rows);
@@ -194,7 +194,8 @@ void ServerLayer::load_messages(const Term& record) {
   messages_.reset();
   if (!record.is_tuple(7)) return;
   try {
-    if (MessageTable::has_any(record[6])) messages(record[6]);
+    const auto side_rows = read_side_rows(record[6]);
+    if (MessageTable::has_any(side_rows)) messages(side_rows);
   } catch (const BadTerm&) {
     throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
   }

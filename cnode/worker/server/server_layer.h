@@ -173,7 +173,7 @@ class ServerLayer {
   void report_activation(const Term& loaded);
   void report_own_rows(std::size_t total_bytes);
   void report_replies();
-  MessageTable& messages(const Term& side_rows = {});
+  MessageTable& messages(std::span<const store::SideRow> = {});
   void load_messages(const Term& record);
   void report_edits();
   void hold_posts();

@@ -20,24 +20,22 @@ constexpr Duration kPlainCallIsOpen = std::chrono::seconds(60);
 // A sweep goes through all open calls, so an overloaded server must not make one for each refusal.
 constexpr Duration kSweepOpenCalls = std::chrono::seconds(1);
 
-std::vector<Term> elements_of(const Term& list) {
-  return {list.elements().begin(), list.elements().end()};
-}
-
 }  // namespace
 
 void ServerLedger::load(const Term& record) {
   is_stored_ = true;
-  requests_ = RequestTable(record[4], record[5], record.is_tuple(7) ? record[6] : Term());
-  has_message_rows_ = record.is_tuple(7) && MessageTable::has_any(record[6]);
+  const auto side_rows = read_side_rows(record.is_tuple(7) ? record[6] : Term());
+  requests_ = RequestTable(record[4], record[5], side_rows);
+  has_message_rows_ = MessageTable::has_any(side_rows);
 }
 
-Term ServerLedger::record(const Term& version, const Term& state, const Term& message_rows) const {
-  std::vector<Term> rows = elements_of(requests_.side_rows());
-  rows.insert(rows.end(), message_rows.elements().begin(), message_rows.elements().end());
+Term ServerLedger::record(const Term& version, const Term& state,
+                          std::span<const store::SideRow> message_rows) const {
+  std::vector<store::SideRow> rows = requests_.side_rows();
+  rows.insert(rows.end(), message_rows.begin(), message_rows.end());
   return server::with_side_rows(tuple(atom("$server"), record_format(), version, state,
                                       requests_.horizon(), requests_.to_term()),
-                                Term::list(std::move(rows)));
+                                side_rows_term(rows));
 }
 
 // ---- calls -----------------------------------------------------------------------------------
@@ -209,9 +207,9 @@ void ServerLedger::step(const Term& from, const Term& snapshot, WallMs inner_cal
   ++changes_;
 }
 
-void ServerLedger::edit(const Term& edits, bool has_rows) {
-  for (const Term& name : edits[0].elements()) message_edits_[Bytes(name.bytes())] = Term();
-  for (const Term& row : edits[1].elements()) message_edits_[Bytes(row[0].bytes())] = row;
+void ServerLedger::edit(const store::SideRowEdits& edits, bool has_rows) {
+  for (const std::string& name : edits.erase) message_edits_[name].reset();
+  for (const store::SideRow& row : edits.put) message_edits_[row.name] = row;
   has_message_rows_ = has_rows;
   // The mark only stood for a record without a state, which must stay now that it has rows.
   if (is_blank_) requests_.set_deleted(false);
@@ -239,10 +237,10 @@ server::Fullness ServerLedger::fullness() const {
       {"rows", 100 * requests_.own_row_bytes() / kMaxBytesOfRows});
 }
 
-void ServerLedger::erase_later(const Term& edits, bool has_rows) {
+void ServerLedger::erase_later(const store::SideRowEdits& edits, bool has_rows) {
   // The reminder for an earlier batch must not cut the wait of this one short.
   if (message_edits_.empty()) ++erasure_batch_;
-  for (const Term& name : edits[0].elements()) message_edits_[Bytes(name.bytes())] = Term();
+  for (const std::string& name : edits.erase) message_edits_[name].reset();
   has_message_rows_ = has_rows;
 }
 
@@ -311,13 +309,13 @@ Term ServerLedger::served(const Reply& reply, const Term& self, WallMs now) cons
 // ---- writes ----------------------------------------------------------------------------------
 
 // The record is put together from its encoded elements, so the state is not encoded again.
-std::optional<ServerLedger::Write> ServerLedger::take_write(WallMs now) {
+const ServerLedger::Write* ServerLedger::take_write(WallMs now) {
   // One write is open at a time, which is what batches the steps.
-  if (writing_) return std::exchange(sends_again_, false) ? sent_ : std::nullopt;
-  if (unsaved_ != Unsaved::change) return std::nullopt;
+  if (writing_) return std::exchange(sends_again_, false) ? sent_.get() : nullptr;
+  if (unsaved_ != Unsaved::change) return nullptr;
   // The version byte of the external format belongs only before the whole record.
   const BytesView state = snapshot_[1].bytes().substr(1);
-  const auto [tail, edits] = requests_.take_write(
+  auto [tail, edits] = requests_.take_write(
       now, kMaxServerRecordBytes - std::min(kMaxServerRecordBytes, state.size()));
   const auto record =
       std::make_shared<Bytes>(external_form(tuple(atom("$server"), record_format(), snapshot_[0])));
@@ -334,31 +332,37 @@ std::optional<ServerLedger::Write> ServerLedger::take_write(WallMs now) {
   is_stored_ = true;
   effects_.writing = std::exchange(effects_.waiting, 0);
   writing_ = std::exchange(waiting_, {});
-  return sent_ = splicer_.save(Term::binary_view(*record, record), take_edits(edits));
+  move_edits_to(edits);
+  sent_ = std::make_unique<Write>(
+      Write{{splicer_.save(Term::binary_view(*record, record)), std::move(edits)}, record->size()});
+  return sent_.get();
 }
 
-Term ServerLedger::take_edits(const Term& of_requests) {
-  if (message_edits_.empty() && !unsaved_rows_) return of_requests;
-
-  std::vector<Term> erased = elements_of(of_requests[0]), put = elements_of(of_requests[1]);
-  for (const auto& [name, row] : std::exchange(message_edits_, {})) {
-    if (row.is_nil()) erased.push_back(binary(name));
-    else put.push_back(row);
+void ServerLedger::move_edits_to(store::SideRowEdits& edits) {
+  for (auto& [name, row] : std::exchange(message_edits_, {})) {
+    if (row) edits.put.push_back(*std::move(row));
+    else edits.erase.push_back(name);
   }
-  if (unsaved_rows_) unsaved_rows_->begin_write(erased, put);
-  return tuple(Term::list(std::move(erased)), Term::list(std::move(put)));
+  if (unsaved_rows_) unsaved_rows_->begin_write(edits);
+}
+
+// Returns true if the store may take the open write in its new form.
+bool ServerLedger::amend_write(const StoreResult& result) {
+  // Only the store knows what fits, and a reply that does not must not fail its call.
+  if (result.is(StoreError::permanent) && requests_.drop_largest(sent_->edits)) return true;
+
+  const auto whole = splicer_.written(result);
+  if (whole) sent_->record = *whole;
+  return whole.has_value();
 }
 
 // Callers repeat their requests at the successor, unless the store has refused this very record.
 // After a failure the write stays open, so no later reply leaves.
 std::optional<Term> ServerLedger::written(const StoreResult& result, UnsavedRows::Made made) {
-  // Only the store knows what fits, and a reply that does not must not fail its call.
-  const auto smaller =
-      result.is(StoreError::permanent) ? requests_.without_largest(sent_->edits) : std::nullopt;
-  if (smaller) sent_->edits = *smaller;
-  else sent_ = splicer_.written(result, *sent_);
-  sends_again_ = sent_.has_value();
+  sends_again_ = amend_write(result);
   if (sends_again_) return std::nullopt;
+
+  sent_.reset();
   std::vector<Reply> replies = std::exchange(*writing_, {});
   if (result) {
     effects_.due += std::exchange(effects_.writing, 0);

@@ -33,14 +33,17 @@ class ServerLedger {
     Term result;
     bool acks_later = false;  // Its caller may acknowledge it with its next request.
   };
-  using Write = Splicer::Write;
+  struct Write : ServerWrite {
+    std::size_t size = 0;  // of the whole record
+  };
   using Activation = server_report::Activation;
   enum class Deletion : std::uint8_t { none, pending, due };
 
   // Takes over the requests of a record. Throws BadTerm. REQUIRES: server::is_record().
   void load(const Term& record);
   // Returns the record for a handoff. REQUIRES: is_settled().
-  Term record(const Term& version, const Term& state, const Term& message_rows = {}) const;
+  Term record(const Term& version, const Term& state,
+              std::span<const store::SideRow> message_rows = {}) const;
 
   // ---- inputs ----------------------------------------------------------------------------------
   // Only a fresh call is to be run.
@@ -55,11 +58,11 @@ class ServerLedger {
   // changed the state.
   void step(const Term& from, const Term& snapshot, WallMs inner_calls_kept_until);
   // The message table has changed, with the last step or on its own. It causes a write in any case.
-  void edit(const Term& edits, bool has_rows);
+  void edit(const store::SideRowEdits&, bool has_rows);
   // The last step, which has a snapshot, has also changed the application's rows.
   void change_own_rows(const RowChanges&, std::size_t total_bytes);
   // Delivered messages have left the table. That causes no write, but goes with the next one.
-  void erase_later(const Term& edits, bool has_rows);
+  void erase_later(const store::SideRowEdits&, bool has_rows);
   // Causes that write, unless it has begun. The server calls this before it ends or moves, and
   // kErasuresWait after erase_later() with the erasure_batch() of that time.
   void save_erasures(std::int64_t batch);
@@ -76,7 +79,8 @@ class ServerLedger {
   std::vector<InnerReplies::Ack> take_acks() { return inner_.take_acks(); }
   // Returns how many more functions of after_save() may run.
   std::uint64_t take_due_effects() { return std::exchange(effects_.due, 0); }
-  std::optional<Write> take_write(WallMs now);
+  // Returns null if there is nothing to send. The write is valid until written().
+  const Write* take_write(WallMs now);
   std::vector<Reply> take_replies() { return std::exchange(released_, {}); }
   // Gives the read the changes that the store may lack.
   void show_unsaved(RowRead&) const;
@@ -123,14 +127,15 @@ class ServerLedger {
   struct Effects {
     std::uint64_t waiting = 0, writing = 0, due = 0;
   };
-  using RowEdits = std::map<Bytes, Term>;  // by name. [] erases the row
+  using RowEdits = std::map<Bytes, std::optional<store::SideRow>>;  // by name. nullopt erases it
 
   static Ack ack_of(const Term& request);
   Admission open(const Term& from, Call, WallMs now);
   void note_inner_calls(const Term& from, WallMs kept_until);
   UnsavedRows& unsaved_rows();
   Term record_format() const { return integer(requests_.own_row_bytes() > 0 ? 2 : 1); }
-  Term take_edits(const Term& of_requests);
+  void move_edits_to(store::SideRowEdits&);
+  bool amend_write(const StoreResult&);
   void add_effects(std::uint64_t count);
   void conclude(const Call&, const Term& result);
   void release(Reply);
@@ -140,7 +145,7 @@ class ServerLedger {
   Effects effects_;
   Term snapshot_;  // Its first byte is not used.
   Splicer splicer_;
-  std::optional<Write> sent_;  // the open write
+  std::unique_ptr<Write> sent_;  // the open write
   bool sends_again_ = false;
   std::uint64_t changes_ = 0;
   Unsaved unsaved_ = Unsaved::nothing;

@@ -1,6 +1,6 @@
 // What the handler of a C++ server (server_layer.h) tells its front (server_front.h).
 //
-// server_ledger.h describes snapshots and results, and storage/interface/store.h describes edits.
+// server_ledger.h describes snapshots and results.
 #pragma once
 
 #include <chrono>
@@ -9,6 +9,7 @@
 #include <optional>
 #include <variant>
 
+#include "cluster/member/side_rows.h"
 #include "worker/rows/row_query.h"
 #include "worker/server/server_protocol.h"
 
@@ -17,7 +18,8 @@ namespace server_report {
 
 // The handler's part of a record, for a handoff.
 struct Contents {
-  Term version, state, message_rows;
+  Term version, state;
+  std::vector<store::SideRow> message_rows;
 };
 
 // ---- for the ledger ----
@@ -48,13 +50,13 @@ struct FailDeferred {
 };
 // The message table has changed, and needs a write.
 struct RowsEdited {
-  Term edits;
+  store::SideRowEdits edits;
   bool has_rows;
   server::Fullness fullness = {};
 };
 // Delivered messages have left the table, which can wait for the next write.
 struct RowsErased {
-  Term edits;
+  store::SideRowEdits edits;
   bool has_rows;
   server::Fullness fullness = {};
 };

@@ -55,7 +55,7 @@ ChildAction ServerRunner::freeze(PauseStep step) {
   report();
 
   server_report::Contents contents = layer_->last_good();
-  const Term sent = tuple(contents.version, contents.state, contents.message_rows);
+  const Term sent = tuple(contents.version, contents.state, side_rows_term(contents.message_rows));
   if (auto refusal = check_state_size(step, sent)) return *std::move(refusal);
   return child_action::ServerFrozen{step, std::move(contents)};
 }

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "cluster/member/server_write.h"
 #include "cluster/member/store_result.h"
 
 namespace supervisorring {
@@ -18,15 +19,10 @@ class Splicer {
   // Below this size, the bytes are a small part of what a save costs.
   static constexpr std::size_t kLeastBytes = 8192;
 
-  struct Write {
-    Term record, edits;  // as Committer::save() takes them
-    std::size_t size;    // of the whole record
-  };
-
   // `record` is a binary. REQUIRES: no write is open.
-  Write save(const Term& record, const Term& edits);
+  ServerWrite::Record save(const Term& record);
   // Takes the store's answer. Returns the whole record if the write has to be sent again as that.
-  std::optional<Write> written(const StoreResult&, const Write& sent);
+  std::optional<ServerWrite::Base> written(const StoreResult&);
 
  private:
   Term record_, head_;        // Each is [] if there is none to build on.

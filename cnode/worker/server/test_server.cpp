@@ -114,15 +114,15 @@ void TestServer::postpone(ChildStrand& strand, const Term& row_id, std::int64_t 
 void TestServer::store(ChildStrand& strand, const ServerLedger::Write& write) {
   saved_.reset();
   // This store returns no head, so it gets no splice.
-  const Term& record = write.record.is_tagged("base", 2) ? write.record[1] : write.record;
+  const Term& record = *write.whole_bytes();
   if (!ledger_.is_deleted()) saved_ = decode_whole(record.bytes()).value()[3];
   own_rows_.write(write.edits);
-  for (const Term& name : write.edits[0].elements()) {
-    timers_.erase(Bytes(name.bytes()));
-    fired_.erase(Bytes(name.bytes()));
+  for (const std::string& name : write.edits.erase) {
+    timers_.erase(name);
+    fired_.erase(name);
   }
-  for (const Term& side_row : write.edits[1].elements()) {
-    const Bytes name(side_row[0].bytes());
+  for (const store::SideRow& side_row : write.edits.put) {
+    const std::string& name = side_row.name;
     if (kind_of_row(name) == RowKind::timer) {
       fired_.erase(name);
       timers_.insert_or_assign(name, MessageRow::decode(side_row));

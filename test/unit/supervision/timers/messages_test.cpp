@@ -313,7 +313,7 @@ TEST_F(SavedMessages, NoMemberDeliversWhileARestoreGoesOn) {
   for (int id = 0; id < kSenders; ++id)
     senders.push_back(to_term(BackupRecord{.child = {target[0], atom("s" + std::to_string(id))},
                                            .value = store::Value::of(external_form(record)),
-                                           .side_rows = side_rows_in(outbox.side_rows()).value()}));
+                                           .side_rows = outbox.side_rows()}));
   EXPECT_EQ(restore(senders), "{ok,0}");
   for (int page = 0; page < 5; ++page) {
     cluster.advance(seconds(4));

@@ -70,8 +70,7 @@ class InterruptedAttempts : public testing::Test {
   void read_later_mark(const char* member, Mark& last) {
     cluster.states_of(member).side_rows_from({}, [&](const store::StoredSideRow& stored) {
       const store::SideRow side_row = store::from_stored(stored).value();
-      const Term as_term = tuple(binary(side_row.name), integer(0), binary(side_row.bytes));
-      const RowNotes notes = RowNotes::in(MessageRow::decode(as_term).body);
+      const RowNotes notes = RowNotes::in(MessageRow::decode(side_row).body);
       if (notes.marked_at > last.at && notes.marked_for.node() != atom(member))
         last = {std::string(notes.marked_for.node().atom_name()), notes.marked_at};
       return true;

@@ -101,7 +101,7 @@ class SlowStore {
   ServerLedger ledger_;
   MemoryRows store_;
   RowChanges model_;
-  std::optional<Term> unmade_;
+  std::optional<store::SideRowEdits> unmade_;
   bool is_open_ = false;
 };
 
@@ -122,7 +122,7 @@ TEST(ARecord, HasTheSecondFormatOnlyWhileItHasRows) {
   const auto record_with = [&](const Term& bytes, std::size_t total) {
     ledger.step(Term(), snapshot(), {});
     ledger.change_own_rows({{name_of(1), bytes}}, total);
-    const Term record = decode_whole(ledger.take_write({}).value().record.bytes()).value();
+    const Term record = decode_whole(ledger.take_write({})->record_term().bytes()).value();
     ledger.written(StoreResult::ok());
     return record;
   };

@@ -32,8 +32,8 @@ TEST(MessageRows, NameTheirParts) {
 TEST(MessageRows, StoreTheirNotesInTheId) {
   const MessageRow row =
       listed("{timer,daily}", "{7,{<<1>>,9},1000,{info,<<>>,1000,0,0,#{attempts => 3}}}");
-  const Term side_row = row.encode();
-  EXPECT_EQ(decode_whole(side_row[2].bytes()).value(),
+  const store::SideRow side_row = row.encode();
+  EXPECT_EQ(decode_whole(side_row.bytes).value(),
             term("{1,{timer,daily},{<<1>>,9,#{attempts => 3}},{info,<<>>,1000,0,0}}"));
 
   const MessageRow loaded = MessageRow::decode(side_row);
@@ -45,7 +45,7 @@ TEST(MessageRows, KeepTheIncarnationOfAStoredMark) {
   std::ifstream file(test_paths::golden("messages-1-marked-in.term"), std::ios::binary);
   const Term stored = decode_whole(Bytes(std::istreambuf_iterator<char>(file), {})).value();
 
-  const MessageRow row = MessageRow::decode(stored);
+  const MessageRow row = MessageRow::decode(read_side_rows(list({stored})).front());
   const TimerBody timer = TimerBody::from(row.body);
   EXPECT_EQ(timer.notes.marks, 2);
   EXPECT_EQ(timer.notes.marked_in, integer(4711));

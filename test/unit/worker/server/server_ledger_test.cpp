@@ -26,12 +26,12 @@ class LedgerOfAServer : public ::testing::Test {
     for (int key = 0; key < count; ++key) serve(integer(key));
   }
   ServerLedger::Write write() {
-    const ServerLedger::Write taken = ledger.take_write(now).value();
+    const ServerLedger::Write taken = *ledger.take_write(now);
     EXPECT_FALSE(ledger.written(StoreResult::ok()));
     return taken;
   }
   static Term record_of(const ServerLedger::Write& write) {
-    return decode_whole(write.record.bytes()).value();
+    return decode_whole(write.record_term().bytes()).value();
   }
 
   ServerLedger ledger;
@@ -52,16 +52,16 @@ TEST_F(LedgerOfAServer, WhatRunsDuringAWriteSharesTheNext) {
 }
 
 TEST_F(LedgerOfAServer, AnErasureCausesAWriteOnlyIfNoOtherHasTakenIt) {
-  ledger.erase_later(tuple(list({binary("m1")}), Term()), true);
+  ledger.erase_later({.erase = {"m1"}}, true);
   const std::int64_t first = ledger.erasure_batch();
   EXPECT_FALSE(ledger.take_write(now));
   serve(atom("key"));
-  EXPECT_EQ(write().edits[0], list({binary("m1")}));
-  ledger.erase_later(tuple(list({binary("m2")}), Term()), false);
+  EXPECT_EQ(write().edits.erase, std::vector<std::string>{"m1"});
+  ledger.erase_later({.erase = {"m2"}}, false);
   ledger.save_erasures(first);
   EXPECT_FALSE(ledger.take_write(now));
   ledger.save_erasures(ledger.erasure_batch());
-  EXPECT_EQ(write().edits[0], list({binary("m2")}));
+  EXPECT_EQ(write().edits.erase, std::vector<std::string>{"m2"});
 }
 
 TEST_F(LedgerOfAServer, NoReplyLeavesAfterAFailedWrite) {
@@ -78,7 +78,7 @@ TEST_F(LedgerOfAServer, ASlowClockDoesNotRunAPrunedRequestAgain) {
   now = WallMs{60'000};
   ledger.step(Term(), tuple(integer(1), binary(external_form(Term()))), {});
   const ServerLedger::Write pruned = write();
-  EXPECT_EQ(pruned.edits[0].size(), 20U);
+  EXPECT_EQ(pruned.edits.erase.size(), 20U);
   ServerLedger successor;
   successor.load(record_of(pruned));
   EXPECT_EQ(successor.admit(atom("from"), request(integer(7)), WallMs{1'000}), Admission::refusal);

@@ -26,11 +26,11 @@ class BeamServer : public BeamChild {
     ask_store(context, "restore_bytes", {Term()}, [this](ProcessContext& own, const Term& result) {
       if (!result.is_tagged("ok", 2)) return stop(own, result[1]);
       if (result[1].is_tuple(2)) {
-        const Term record = decode_whole(result[1][0].bytes()).value();
-        state_.load(record[3]);
-        ledger_.load(server::with_side_rows(record, result[1][1]));
-        row_bytes_ = RequestTable::own_row_bytes_in(record[5]);
+        const auto record = ServerRecord::from(decode_whole(result[1][0].bytes()).value()).value();
         const auto side_rows = read_side_rows(result[1][1]);
+        state_.load(record.state());
+        ledger_.load(record.requests(), side_rows);
+        row_bytes_ = record.own_row_bytes();
         if (MessageTable::has_any(side_rows)) messages(own, side_rows);
       }
       if (row_bytes_ > 0) check_last_row(own);
@@ -84,7 +84,7 @@ class BeamServer : public BeamChild {
     advance(context);
   }
 
-  Term snapshot() const { return tuple(integer(1), binary(external_form(state_.save()))); }
+  Snapshot snapshot() const { return Snapshot::of(integer(1), state_.save()); }
 
   void serve(ProcessContext& context, const Term& from, const Term& call) {
     if (call.is_atom("$last_use")) return context.reply(from, atom("busy"));
@@ -93,7 +93,8 @@ class BeamServer : public BeamChild {
     if (is_from_dispatcher(call)) return serve_dispatcher(context, from, call[5]);
     const Term& request = server::has_id(call) ? call[5] : call;
     const Term reply = state_.handle(request);
-    ledger_.step(from, CounterState::is_increment(request) ? snapshot() : Term(), {});
+    ledger_.step(
+        from, CounterState::is_increment(request) ? std::optional(snapshot()) : std::nullopt, {});
     put_rows();
     for (const Term& post : state_.posts_for(request)) {
       const WallMs now = wall(context);

@@ -30,7 +30,7 @@ std::optional<std::string> check_rows(const Term& journal, const Term& stored) {
     return "has " + std::to_string(found.size()) + " rows for a balance of " +
            std::to_string(expected.size()) + ", and they differ after " + std::to_string(same);
   }
-  const std::size_t counted = RequestTable::own_row_bytes_in(record[5]);
+  const std::size_t counted = ServerRecord::from(record).value().own_row_bytes();
   if (counted == bytes) return std::nullopt;
   return "counts " + std::to_string(counted) + " bytes of rows, and has " + std::to_string(bytes);
 }

@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "supervisorring/term.h"
-#include "worker/server/request_table.h"
+#include "worker/server/server_record.h"
 
 namespace supervisorring::sim {
 
@@ -66,10 +66,7 @@ struct CounterHome {
 inline constexpr const char* kStartRefused = "refuses_to_start";
 
 // Returns what a server on demand saves, in the format of docs/internals/servers.md.
-inline Term server_record(const Term& state, const RequestTable& requests) {
-  return tuple(atom("$server"), integer(1), integer(1), state, requests.horizon(),
-               requests.to_term());
-}
+inline Term server_record(const Term& state) { return ServerRecord(integer(1), state, {}).term(); }
 
 inline constexpr const char* kJournalRows = "journal";
 struct JournalRow {

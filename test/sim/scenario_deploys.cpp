@@ -136,7 +136,7 @@ void Scenario::meet_younger_cluster() {
     const std::string id = (i % 2 == 0 ? "s" : short_name(younger[0]) + "_") + std::to_string(i);
     ledger_->imported.emplace(id, binary(id + " of the younger cluster"));
     records.push_back(tuple(atom("state"), tuple(atom("counters"), atom(id)),
-                            server_record(list({binary(id + " of the younger cluster")}), {})));
+                            server_record(list({binary(id + " of the younger cluster")}))));
   }
   const auto imported = std::make_shared<bool>();
   await("import", [&]() -> std::optional<std::string> {

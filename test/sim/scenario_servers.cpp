@@ -168,8 +168,8 @@ void Scenario::import_states() {
       const bool is_small = ledger_->imported.size() < kCalledServers || random_.percent(10);
       const Term entry = binary(id + std::string(random_.below(is_small ? 500 : 20'000), '.'));
       ledger_->imported.emplace(id, entry);
-      records.push_back(tuple(atom("state"), tuple(atom("counters"), atom(id)),
-                              server_record(list({entry}), {})));
+      records.push_back(
+          tuple(atom("state"), tuple(atom("counters"), atom(id)), server_record(list({entry}))));
     }
     const auto answer = std::make_shared<Term>();
     cluster_.order(random_.one_of(names_), "store",

@@ -14,9 +14,6 @@ struct StoredState {
   std::int64_t row_bytes = 0;
 };
 
-// Returns how much a server's rows count toward their limit, or 0 for anything but its record.
-std::int64_t row_bytes_in(const Term& record);
-
 // `content` is as in a page of StateScan::read(). Returns nullopt for a server that has deleted
 // itself, or has saved only replies. erl/api/supervisorring_stored.erl does the same on a BEAM.
 Result<std::optional<StoredState>> stored_state_in(const Term& content);

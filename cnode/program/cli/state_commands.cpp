@@ -12,7 +12,7 @@
 #include "storage/interface/store.h"
 #include "supervisorring/external_format.h"
 #include "worker/rows/row_format.h"
-#include "worker/server/server_protocol.h"
+#include "worker/server/server_record.h"
 
 namespace supervisorring {
 namespace {
@@ -105,13 +105,13 @@ Result<std::string> export_line(const AdminOptions& options, const Term& supervi
 void print_saved(BytesView bytes, std::size_t side_rows, std::ostream& out) {
   out << "bytes     " << bytes.size() << "\nside rows " << side_rows << '\n';
   const Result<Term> state = decode_whole(bytes);
+  const auto record = state ? ServerRecord::from(*state) : std::nullopt;
   if (!state) out << "state     cannot be printed: " << state.error() << '\n';
-  else if (!server::is_record(*state))
-    out << "state     " << to_text(*state, kShownTermBytes) << '\n';
+  else if (!record) out << "state     " << to_text(*state, kShownTermBytes) << '\n';
   else
-    out << "version   " << to_text((*state)[2]) << "\nstate     "
-        << to_text((*state)[3], kShownTermBytes) << '\n';
-  if (state && row_bytes_in(*state) > 0) out << "row bytes " << row_bytes_in(*state) << '\n';
+    out << "version   " << to_text(record->version()) << "\nstate     "
+        << to_text(record->state(), kShownTermBytes) << '\n';
+  if (record && record->own_row_bytes() > 0) out << "row bytes " << record->own_row_bytes() << '\n';
 }
 
 }  // namespace

@@ -19,6 +19,7 @@
 #include "supervision/processes/spec_writer.h"
 #include "supervision/timers/dispatcher.h"
 #include "worker/server/server_protocol.h"
+#include "worker/server/server_record.h"
 
 namespace supervisorring {
 
@@ -357,8 +358,9 @@ void LocalSup::restore(ProcessContext& context, const Term& id, Role role, Resto
         return then(own, Error{result.reason().as_text().value_or(to_text(result.reason(), 200))});
       if (!result.value().is_tuple(2)) return then(own, std::optional<Term>());
       const Result<Term> state = decode_state(result.value()[0].bytes());
-      if (state) then(own, std::optional(server::with_side_rows(*state, result.value()[1])));
-      else then(own, Error{state.error()});
+      if (!state) return then(own, Error{state.error()});
+      const auto record = ServerRecord::from(*state);
+      then(own, std::optional(record ? record->term(result.value()[1]) : *state));
     });
   };
   const ChildKey child{sup_->name, id};

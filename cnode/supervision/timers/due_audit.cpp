@@ -6,6 +6,7 @@
 
 #include "supervision/timers/due_scanner.h"
 #include "supervision/timers/row_times.h"
+#include "worker/server/server_record.h"
 
 namespace supervisorring {
 namespace {
@@ -21,16 +22,19 @@ constexpr Duration kAuditRetry = std::chrono::seconds(3);
 // Returns the latest time that the clock has shown at a write of the record, as far as its horizon
 // and the replies to the dispatcher tell.
 WallMs time_of_last_write(BytesView bytes) {
-  const Result<Term> record = decode_state(bytes);
-  if (!record || !server::is_record(*record) || !(*record)[5].is_map()) return {};
-  const auto time_in = [](const Term& time) {
-    return WallMs{std::clamp<std::int64_t>(time.as_int64().value_or(0), 0, kMaxTimerMs)};
-  };
-  WallMs latest = time_in((*record)[4]);
-  for (const auto& [key, entry] : (*record)[5].pairs())
-    if (key.is_reference() && entry.is_tuple(2) && entry[1] == tuple(atom("ok"), atom("done")))
-      latest = std::max(latest, time_in(entry[0]) + -ServerAccess::kRequestLife);
-  return latest;
+  const Result<Term> saved = decode_state(bytes);
+  const auto record = saved ? ServerRecord::from(*saved) : std::nullopt;
+  if (!record) return {};
+
+  const auto in_range = [](WallMs time) { return std::clamp(time, WallMs{}, WallMs{kMaxTimerMs}); };
+  try {
+    const SavedRequests requests = record->requests();
+    WallMs latest = in_range(requests.horizon);
+    for (const auto& [key, entry] : requests.entries)
+      if (key.is_reference() && entry.result == tuple(atom("ok"), atom("done")))
+        latest = std::max(latest, in_range(entry.until) + -ServerAccess::kRequestLife);
+    return latest;
+  } catch (const BadTerm&) { return {}; }
 }
 
 }  // namespace

@@ -58,9 +58,8 @@ bool may_be_reused(const Term& key) {
 
 }  // namespace
 
-RequestTable::RequestTable(const Term& horizon, const Term& entries,
-                           std::span<const store::SideRow> side_rows)
-    : horizon_{horizon.to_int64()} {
+RequestTable::RequestTable(const SavedRequests& saved, std::span<const store::SideRow> side_rows)
+    : is_deleted_(saved.is_deleted), horizon_(saved.horizon) {
   for (const store::SideRow& row : side_rows) {
     if (!ReplyRow::is_one(row)) continue;
     const auto reply = ReplyRow::decode(row);
@@ -68,18 +67,9 @@ RequestTable::RequestTable(const Term& horizon, const Term& entries,
     forget(reply->key);
     add_row(reply->key, {reply->entry, reply->number, row.bytes.size()});
   }
-  for (const auto& [key, entry] : entries.pairs()) {
-    if (key.is_atom(server::kDeletedMark)) is_deleted_ = true;
-    else if (!key.is_atom(server::kRowsMark)) add(key, WallMs{entry[0].to_int64()}, entry[1]);
-  }
-  set_own_row_bytes(own_row_bytes_in(entries));
-}
 
-std::size_t RequestTable::own_row_bytes_in(const Term& entries) {
-  const Term* const mark = entries.find(server::kRowsMark);
-  if (mark == nullptr) return 0;
-  const Term& result = (*mark)[1];
-  return static_cast<std::size_t>(result[1].to_int64());
+  for (const auto& [key, entry] : saved.entries) add(key, entry.until, entry.result);
+  set_own_row_bytes(saved.own_row_bytes);
 }
 
 std::pair<Admission, Term> RequestTable::check(const Term& key, WallMs expires, WallMs now) {
@@ -173,7 +163,7 @@ void RequestTable::prune(WallMs now) {
 
 std::pair<Bytes, store::SideRowEdits> RequestTable::take_write(WallMs now, std::size_t room) {
   prune(now);
-  Bytes bytes = encoded();
+  Bytes bytes = saved().encode();
   const auto lasts = [](const auto& each) { return !each.first.is_reference(); };
   std::vector<store::SideRow> put;
   if (bytes.size() > std::min(room, kMaxInlineBytes) ||
@@ -182,7 +172,7 @@ std::pair<Bytes, store::SideRowEdits> RequestTable::take_write(WallMs now, std::
       put.push_back(ReplyRow{key, entry, next_row_}.encode());
       add_row(key, {entry, next_row_, put.back().bytes.size()});
     }
-    bytes = encoded();
+    bytes = saved().encode();
   }
   return {std::move(bytes), {std::exchange(erased_, {}), std::move(put)}};
 }
@@ -213,22 +203,8 @@ bool RequestTable::drop_largest(store::SideRowEdits& edits) {
   return has_dropped;
 }
 
-Bytes RequestTable::encoded() const {
-  Bytes bytes;
-  encode_body(horizon(), AtomEncoding::minor_version_2, bytes);
-  encode_body(to_term(), AtomEncoding::minor_version_2, bytes);
-  return bytes;
-}
-
-Term RequestTable::to_term() const {
-  std::vector<Term::Pair> pairs;
-  for (const auto& [key, entry] : inline_) pairs.emplace_back(key, entry.term());
-  if (is_deleted_)
-    pairs.emplace_back(atom(server::kDeletedMark), tuple(integer(0), tuple(atom("ok"), Term())));
-  if (own_row_bytes_ > 0)
-    pairs.emplace_back(atom(server::kRowsMark),
-                       tuple(integer(0), tuple(atom("ok"), integer(own_row_bytes_))));
-  return Term::map(std::move(pairs));
+SavedRequests RequestTable::saved() const {
+  return {horizon_, {inline_.begin(), inline_.end()}, is_deleted_, own_row_bytes_};
 }
 
 std::vector<store::SideRow> RequestTable::side_rows() const {

@@ -18,27 +18,17 @@
 
 #include "cluster/member/server_write.h"
 #include "supervisorring/term.h"
-#include "worker/server/server_protocol.h"
+#include "worker/server/server_record.h"
 
 namespace supervisorring {
 
 enum class Admission : std::uint8_t { fresh, retry, refusal };
 
-// What a server remembers of a request.
-struct RequestEntry {
-  WallMs until;
-  Term result;  // {ok, Reply} or {failed, Reason}
-
-  // Throws BadTerm.
-  static RequestEntry from(const Term& entry) { return {WallMs{entry[0].to_int64()}, entry[1]}; }
-  Term term() const { return tuple(to_term(until), result); }
-};
-
 class RequestTable {
  public:
   RequestTable() = default;
-  // Throws BadTerm unless the terms are like those of horizon(), to_term() and side_rows().
-  RequestTable(const Term& horizon, const Term& entries, std::span<const store::SideRow>);
+  // Throws BadTerm unless the rows of replies are like those of side_rows().
+  RequestTable(const SavedRequests&, std::span<const store::SideRow>);
 
   // Unless the request is fresh it must not run, and gets that result.
   std::pair<Admission, Term> check(const Term& key, WallMs expires, WallMs now);
@@ -59,8 +49,6 @@ class RequestTable {
   // Another one has the size of the application's rows, unless that is 0.
   std::size_t own_row_bytes() const { return own_row_bytes_; }
   void set_own_row_bytes(std::size_t bytes) { own_row_bytes_ = static_cast<std::uint32_t>(bytes); }
-  // Reads that entry. Throws BadTerm unless the map is like a result of to_term().
-  static std::size_t own_row_bytes_in(const Term& entries);
 
   // Returns the encoded horizon and inline entries, and the edits that have to commit with them.
   // `room` is what the state leaves of the record.
@@ -71,8 +59,7 @@ class RequestTable {
 
   server::Fullness fullness() const;
   WallMs horizon_at(WallMs now) const;
-  Term horizon() const { return supervisorring::to_term(horizon_); }
-  Term to_term() const;  // the inline entries
+  SavedRequests saved() const;  // with the inline entries
   std::vector<store::SideRow> side_rows() const;
 
  private:
@@ -89,7 +76,6 @@ class RequestTable {
   void add_row(const Term& key, Row);
   bool is_full() const;
   void prune(WallMs now);
-  Bytes encoded() const;
 
   bool is_deleted_ = false;
   std::uint32_t own_row_bytes_ = 0;

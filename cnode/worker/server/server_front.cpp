@@ -20,11 +20,10 @@ constexpr Duration kLongestErasureWait = std::chrono::minutes(15);
 std::int64_t in_microseconds(Duration time) { return time / std::chrono::microseconds(1); }
 
 // An earlier instance may have reported them. No kind of rows is notable below this size.
-bool has_many_side_rows(const Term& record) {
+bool has_many_side_rows(std::span<const store::SideRow> rows) {
   constexpr std::size_t kManyBytes = 2U << 20;
   std::size_t bytes = 0;
-  if (record.is_tuple(7))
-    for (const Term& row : record[6].elements()) bytes += row[2].bytes().size();
+  for (const store::SideRow& row : rows) bytes += row.bytes.size();
   return bytes >= kManyBytes;
 }
 
@@ -44,10 +43,13 @@ WallMs ServerFront::wall_now(ProcessContext& context) {
 }
 
 Term ServerFront::load(const Term& record) {
+  const auto parsed = ServerRecord::from(record);
+  if (!parsed) return record;
+
   try {
-    if (!server::is_record(record)) return record;
-    ledger_.load(record);
-    has_many_rows_ = has_many_side_rows(record) || ledger_.fullness().is_notable();
+    const auto side_rows = parsed->side_rows();
+    ledger_.load(parsed->requests(), side_rows);
+    has_many_rows_ = has_many_side_rows(side_rows) || ledger_.fullness().is_notable();
     return record;
   } catch (const BadTerm&) {
     // The worker refuses this as it does any unknown format.
@@ -159,7 +161,7 @@ void ServerFront::take_report(ProcessContext& context, const child_action::Serve
 
 void ServerFront::frozen(ProcessContext& context, const child_action::ServerFrozen& frozen) {
   // The successor takes the state for saved, so a change by activate() has to be written now.
-  if (!is_deleted()) ledger_.step(Term(), Term(), {});
+  if (!is_deleted()) ledger_.step(Term(), std::nullopt, {});
   ledger_.save_erasures(ledger_.erasure_batch());
   frozen_ = frozen;
   advance(context);

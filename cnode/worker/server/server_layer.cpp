@@ -12,7 +12,6 @@
 #include "supervisorring/stored_form.h"
 #include "worker/child/child_strand.h"
 #include "worker/rows/row_format.h"
-#include "worker/server/request_table.h"
 #include "worker/server/server_hints.h"
 
 namespace supervisorring {
@@ -42,15 +41,25 @@ Term with_version(const Term& state, const std::optional<Term>& version) {
   return Term::map(std::move(pairs));
 }
 
-Term version_and_state(const Term& state) {
+struct VersionedState {
+  Term version, state;
+};
+
+VersionedState version_and_state(const Term& state) {
   const Term* const version = version_in(state);
-  return version ? tuple(*version, with_version(state, std::nullopt)) : tuple(integer(1), state);
+  if (version == nullptr) return {integer(1), state};
+  return {*version, with_version(state, std::nullopt)};
 }
 
-Term snapshot_of(const Term& state) {
-  const Term parts = version_and_state(state);
-  const auto bytes = std::make_shared<const Bytes>(external_form(parts[1]));
-  return tuple(parts[0], Term::binary_view(*bytes, bytes));
+Snapshot snapshot_of(const Term& saved) {
+  const auto [version, state] = version_and_state(saved);
+  return Snapshot::of(version, state);
+}
+
+ServerRecord record_to_load(const Term& term) {
+  auto record = ServerRecord::from(term);
+  if (!record) throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
+  return *std::move(record);
 }
 
 // The next activation could not decode a record with such a state or reply.
@@ -96,9 +105,8 @@ void ServerLayer::activate(GenServer& worker, const std::optional<Term>& record,
   phase_ = Phase::loading;
   staged_rows_.reset();
   if (record) {
-    if (!server::is_record(*record))
-      throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
-    const Term &version = (*record)[2], &state = (*record)[3];
+    const ServerRecord parsed = record_to_load(*record);
+    const Term &version = parsed.version(), &state = parsed.state();
     const bool has_version = version_in(current_state(worker)) != nullptr && state.is_map();
     if (!has_version && version != integer(1))
       throw GenServer::Exit{tuple(atom("bad_state"), tuple(atom("version"), version))};
@@ -112,13 +120,17 @@ void ServerLayer::activate(GenServer& worker, const std::optional<Term>& record,
 }
 
 void ServerLayer::take_rows(const Term& record) {
-  load_messages(record);
-  own_row_bytes_ = RequestTable::own_row_bytes_in(record[5]);
-  stored_ = record[5].find(server::kDeletedMark) != nullptr ? Stored::deletion : Stored::state;
+  const ServerRecord parsed = record_to_load(record);
+  load_messages(parsed);
+  own_row_bytes_ = parsed.own_row_bytes();
+  stored_ = parsed.is_deleted() ? Stored::deletion : Stored::state;
 }
 
 Term ServerLayer::comparable(const Term& term) {
-  return server::is_record(term) ? tuple(term[2], term[3]) : version_and_state(term);
+  if (const auto record = ServerRecord::from(term))
+    return tuple(record->version(), record->state());
+  const auto [version, state] = version_and_state(term);
+  return tuple(version, state);
 }
 
 void ServerLayer::reactivate(GenServer& worker, const InitialRows& initial_rows) {
@@ -157,7 +169,7 @@ void ServerLayer::report_activation(const Term& loaded) {
                                                           : changed;
   // The request that has deleted the server is saved together with the new object's state.
   if (job_.deletes)
-    report_.emplace_back(server_report::Step{job_.from, Term(), job_.inner_calls_kept_until});
+    report_.emplace_back(server_report::Step{job_.from, std::nullopt, job_.inner_calls_kept_until});
   report_.emplace_back(server_report::Activated{how, snapshot_of(state_)});
   if (how != unchanged) activation_has_changed_ = how == changed;
   if (job_.deletes) stored_ = Stored::deletion;
@@ -172,13 +184,15 @@ void ServerLayer::report_activation(const Term& loaded) {
 }
 
 Term ServerLayer::state_in(const Term& record) {
-  if (!server::is_record(record)) return record;
-  return record[3].is_map() ? with_version(record[3], record[2]) : record[3];
+  const auto parsed = ServerRecord::from(record);
+  if (!parsed) return record;
+  const Term& state = parsed->state();
+  return state.is_map() ? with_version(state, parsed->version()) : state;
 }
 
 server_report::Contents ServerLayer::last_good() const {
-  const Term parts = version_and_state(state_);
-  return {parts[0], parts[1], messages_ ? messages_->side_rows() : std::vector<store::SideRow>()};
+  const auto [version, state] = version_and_state(state_);
+  return {version, state, messages_ ? messages_->side_rows() : std::vector<store::SideRow>()};
 }
 
 // ---- timers and messages ---------------------------------------------------------------------
@@ -190,11 +204,10 @@ MessageTable& ServerLayer::messages(std::span<const store::SideRow> side_rows) {
   return *messages_;
 }
 
-void ServerLayer::load_messages(const Term& record) {
+void ServerLayer::load_messages(const ServerRecord& record) {
   messages_.reset();
-  if (!record.is_tuple(7)) return;
   try {
-    const auto side_rows = read_side_rows(record[6]);
+    const auto side_rows = record.side_rows();
     if (MessageTable::has_any(side_rows)) messages(side_rows);
   } catch (const BadTerm&) {
     throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
@@ -357,17 +370,17 @@ void ServerLayer::step(GenServer& worker) {
   Term state = only_read ? state_ : current_state(worker);
   for (const auto& [from, reply] : job_.replies) refuse_if_too_deep(reply);
   const std::size_t row_bytes = staged_rows_ ? staged_rows_->total_after(own_row_bytes_) : 0;
-  Term snapshot;
+  std::optional<Snapshot> snapshot;
   if (std::exchange(job_.must_save, false) || !detail::is_identical(state, state_)) {
     snapshot = snapshot_of(state);
-    if (const std::size_t size = snapshot[1].bytes().size(); size > server::kMaxStateBytes)
+    if (const std::size_t size = snapshot->size(); size > server::kMaxStateBytes)
       throw GenServer::Exit{tuple(
           atom("not_saved"),
           binary("the state has " + std::to_string(size) + " bytes, and the limit is 1 MiB"))};
     // Each level takes at least a byte, so a small state need not be measured.
-    if (snapshot[1].bytes().size() > kMaxSharedDepth) refuse_if_too_deep(state);
+    if (snapshot->size() > kMaxSharedDepth) refuse_if_too_deep(state);
     if (const auto hint =
-            server::transient_state_hint(strand_.worker().module, state, snapshot[1].bytes()))
+            server::transient_state_hint(strand_.worker().module, state, snapshot->bytes.bytes()))
       strand_.log(LogLevel::warning, *hint);
     state_ = std::move(state);
   }
@@ -375,7 +388,7 @@ void ServerLayer::step(GenServer& worker) {
   if (staged_rows_) report_own_rows(row_bytes);
   activation_awaits_step_ = false;
   if (messages_ && messages_->is_staged()) report_edits();
-  if (std::exchange(activation_has_changed_, false) || !snapshot.is_nil()) stored_ = Stored::state;
+  if (std::exchange(activation_has_changed_, false) || snapshot) stored_ = Stored::state;
   hold_posts();
   report_held();
   report_replies();

@@ -174,7 +174,7 @@ class ServerLayer {
   void report_own_rows(std::size_t total_bytes);
   void report_replies();
   MessageTable& messages(std::span<const store::SideRow> = {});
-  void load_messages(const Term& record);
+  void load_messages(const ServerRecord&);
   void report_edits();
   void hold_posts();
   void stage_held();

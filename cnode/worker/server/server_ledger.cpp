@@ -4,7 +4,6 @@
 #include <memory>
 
 #include "otp/util/overloaded.h"
-#include "supervisorring/external_format.h"
 #include "worker/rows/staged_rows.h"
 #include "worker/server/message_rows.h"
 #include "worker/server/message_table.h"
@@ -22,10 +21,9 @@ constexpr Duration kSweepOpenCalls = std::chrono::seconds(1);
 
 }  // namespace
 
-void ServerLedger::load(const Term& record) {
+void ServerLedger::load(const SavedRequests& saved, std::span<const store::SideRow> side_rows) {
   is_stored_ = true;
-  const auto side_rows = read_side_rows(record.is_tuple(7) ? record[6] : Term());
-  requests_ = RequestTable(record[4], record[5], side_rows);
+  requests_ = RequestTable(saved, side_rows);
   has_message_rows_ = MessageTable::has_any(side_rows);
 }
 
@@ -33,9 +31,7 @@ Term ServerLedger::record(const Term& version, const Term& state,
                           std::span<const store::SideRow> message_rows) const {
   std::vector<store::SideRow> rows = requests_.side_rows();
   rows.insert(rows.end(), message_rows.begin(), message_rows.end());
-  return server::with_side_rows(tuple(atom("$server"), record_format(), version, state,
-                                      requests_.horizon(), requests_.to_term()),
-                                side_rows_term(rows));
+  return ServerRecord(version, state, requests_.saved()).term(side_rows_term(rows));
 }
 
 // ---- calls -----------------------------------------------------------------------------------
@@ -179,7 +175,7 @@ void ServerLedger::add_effects(std::uint64_t count) {
 }
 
 // A change by activate() is written with the first step, since a candidate cannot write yet.
-void ServerLedger::activated(Activation how, const Term& snapshot) {
+void ServerLedger::activated(Activation how, const Snapshot& snapshot) {
   snapshot_ = snapshot;
   if (how == Activation::changed && unsaved_ == Unsaved::nothing) unsaved_ = Unsaved::activation;
   if (how != Activation::deleted) return;
@@ -191,7 +187,8 @@ void ServerLedger::activated(Activation how, const Term& snapshot) {
 }
 
 // Until its call is answered, a successor knows only that it has run.
-void ServerLedger::step(const Term& from, const Term& snapshot, WallMs inner_calls_kept_until) {
+void ServerLedger::step(const Term& from, const std::optional<Snapshot>& snapshot,
+                        WallMs inner_calls_kept_until) {
   note_inner_calls(from, inner_calls_kept_until);
   if (const auto found = open_.find(from); found != open_.end()) {
     Call& call = found->second;
@@ -199,11 +196,11 @@ void ServerLedger::step(const Term& from, const Term& snapshot, WallMs inner_cal
     if (call.key) requests_.add(*call.key, call.keep, server::failed(atom("reply_lost")));
   }
   // A read causes no write, unless its reply may show what activate() has changed.
-  if (snapshot.is_nil() && unsaved_ != Unsaved::activation) return;
+  if (!snapshot && unsaved_ != Unsaved::activation) return;
   unsaved_ = Unsaved::change;
   requests_.set_deleted(false);
-  if (snapshot.is_nil()) return;
-  snapshot_ = snapshot;
+  if (!snapshot) return;
+  snapshot_ = *snapshot;
   ++changes_;
 }
 
@@ -308,33 +305,25 @@ Term ServerLedger::served(const Reply& reply, const Term& self, WallMs now) cons
 
 // ---- writes ----------------------------------------------------------------------------------
 
-// The record is put together from its encoded elements, so the state is not encoded again.
 const ServerLedger::Write* ServerLedger::take_write(WallMs now) {
   // One write is open at a time, which is what batches the steps.
   if (writing_) return std::exchange(sends_again_, false) ? sent_.get() : nullptr;
   if (unsaved_ != Unsaved::change) return nullptr;
-  // The version byte of the external format belongs only before the whole record.
-  const BytesView state = snapshot_[1].bytes().substr(1);
-  auto [tail, edits] = requests_.take_write(
-      now, kMaxServerRecordBytes - std::min(kMaxServerRecordBytes, state.size()));
-  const auto record =
-      std::make_shared<Bytes>(external_form(tuple(atom("$server"), record_format(), snapshot_[0])));
-  record->at(2) = 6;  // the tuple's arity
-  record->reserve(record->size() + state.size() + tail.size());
-  const std::size_t state_at = record->size();
-  record->append(state).append(tail);
+
+  const std::size_t taken = std::min(kMaxServerRecordBytes, snapshot_.bytes.bytes().size());
+  auto [requests, edits] = requests_.take_write(now, kMaxServerRecordBytes - taken);
+  const auto format = ServerRecord::format_for(requests_.own_row_bytes());
+  const auto [record, shared_snapshot] = ServerRecord::encode(format, snapshot_, requests);
+  const std::size_t size = record.bytes().size();
   // The splicer keeps a large record, so the snapshot need not be a second copy.
-  if (record->size() >= Splicer::kLeastBytes)
-    snapshot_ =
-        tuple(snapshot_[0],
-              Term::binary_view(BytesView(*record).substr(state_at - 1, state.size() + 1), record));
+  if (size >= Splicer::kLeastBytes) snapshot_ = shared_snapshot;
+
   unsaved_ = Unsaved::nothing;
   is_stored_ = true;
   effects_.writing = std::exchange(effects_.waiting, 0);
   writing_ = std::exchange(waiting_, {});
   move_edits_to(edits);
-  sent_ = std::make_unique<Write>(
-      Write{{splicer_.save(Term::binary_view(*record, record)), std::move(edits)}, record->size()});
+  sent_ = std::make_unique<Write>(Write{{splicer_.save(record), std::move(edits)}, size});
   return sent_.get();
 }
 

@@ -23,8 +23,8 @@
 
 namespace supervisorring {
 
-// A snapshot is {Version, EncodedState}. A result is {ok, Reply}, {failed, Reason}, or `late` for a
-// request that has not run because its caller was about to give up.
+// A result is {ok, Reply}, {failed, Reason}, or `late` for a request that has not run because its
+// caller was about to give up.
 class ServerLedger {
  public:
   struct Reply {
@@ -39,8 +39,8 @@ class ServerLedger {
   using Activation = server_report::Activation;
   enum class Deletion : std::uint8_t { none, pending, due };
 
-  // Takes over the requests of a record. Throws BadTerm. REQUIRES: server::is_record().
-  void load(const Term& record);
+  // Takes over the requests of a record. Throws BadTerm.
+  void load(const SavedRequests&, std::span<const store::SideRow>);
   // Returns the record for a handoff. REQUIRES: is_settled().
   Term record(const Term& version, const Term& state,
               std::span<const store::SideRow> message_rows = {}) const;
@@ -53,10 +53,10 @@ class ServerLedger {
   void forget(const Term& key);
   // Ignores the events that are only for the front.
   void apply(const ServerEvent&);
-  void activated(Activation, const Term& snapshot);
-  // A callback has returned. `from` is [] unless it was for a call, and `snapshot` unless it has
+  void activated(Activation, const Snapshot&);
+  // A callback has returned. `from` is [] unless it was for a call. It has a snapshot if it has
   // changed the state.
-  void step(const Term& from, const Term& snapshot, WallMs inner_calls_kept_until);
+  void step(const Term& from, const std::optional<Snapshot>&, WallMs inner_calls_kept_until);
   // The message table has changed, with the last step or on its own. It causes a write in any case.
   void edit(const store::SideRowEdits&, bool has_rows);
   // The last step, which has a snapshot, has also changed the application's rows.
@@ -133,7 +133,6 @@ class ServerLedger {
   Admission open(const Term& from, Call, WallMs now);
   void note_inner_calls(const Term& from, WallMs kept_until);
   UnsavedRows& unsaved_rows();
-  Term record_format() const { return integer(requests_.own_row_bytes() > 0 ? 2 : 1); }
   void move_edits_to(store::SideRowEdits&);
   bool amend_write(const StoreResult&);
   void add_effects(std::uint64_t count);
@@ -143,7 +142,7 @@ class ServerLedger {
   RequestTable requests_;
   InnerReplies inner_;
   Effects effects_;
-  Term snapshot_;  // Its first byte is not used.
+  Snapshot snapshot_;
   Splicer splicer_;
   std::unique_ptr<Write> sent_;  // the open write
   bool sends_again_ = false;

@@ -88,21 +88,6 @@ inline bool is_expired(const Term& result) {
   return result.is_tagged("failed", 2) && result[1].is_atom("expired");
 }
 
-// On its way to a C++ instance, a record has its side rows as a seventh element. It has the
-// format 2 while the server has rows, so that release 0.6 does not load it without them.
-inline bool is_record(const Term& term) {
-  return (term.is_tagged("$server", 6) || term.is_tagged("$server", 7)) &&
-         (term[1] == integer(1) || term[1] == integer(2));
-}
-// The key of the entry that has the size of the server's rows.
-inline constexpr const char* kRowsMark = "$rows";
-// The key of the entry that marks the record of a server that has deleted itself.
-inline constexpr const char* kDeletedMark = "$deleted";
-inline Term with_side_rows(const Term& record, const Term& rows) {
-  if (rows.is_nil() || !is_record(record)) return record;
-  return tuple(record[0], record[1], record[2], record[3], record[4], record[5], rows);
-}
-
 inline Term failed(const Term& reason) { return tuple(atom("failed"), reason); }
 
 }  // namespace server

@@ -1,6 +1,6 @@
 // What the handler of a C++ server (server_layer.h) tells its front (server_front.h).
 //
-// server_ledger.h describes snapshots and results.
+// server_ledger.h describes results.
 #pragma once
 
 #include <chrono>
@@ -11,7 +11,7 @@
 
 #include "cluster/member/side_rows.h"
 #include "worker/rows/row_query.h"
-#include "worker/server/server_protocol.h"
+#include "worker/server/server_record.h"
 
 namespace supervisorring {
 namespace server_report {
@@ -27,12 +27,12 @@ struct Contents {
 enum class Activation : std::uint8_t { unchanged, changed, deleted };
 struct Activated {
   Activation how;
-  Term snapshot;
+  Snapshot snapshot;
 };
 // A callback has returned.
 struct Step {
-  Term from;      // It is [] unless the callback was for a call.
-  Term snapshot;  // It is [] unless the state has changed.
+  Term from;                         // It is [] unless the callback was for a call.
+  std::optional<Snapshot> snapshot;  // It is set if the state has changed.
   WallMs inner_calls_kept_until;
 };
 struct Answered {

@@ -38,9 +38,9 @@ std::optional<Term> TestServer::restore(const AsServer& options) {
   own_rows_ = MemoryRows(std::move(rows));
   ledger_.change_own_rows({}, row_bytes);
 
-  const Term record = ledger_.record(integer(options.version), *saved_);
-  ledger_.load(record);
-  return record;
+  const SavedRequests requests{.own_row_bytes = row_bytes};
+  ledger_.load(requests, {});
+  return ServerRecord(integer(options.version), *saved_, requests).term();
 }
 
 Term TestServer::hand_off(const server_report::Contents& frozen) const {
@@ -115,7 +115,8 @@ void TestServer::store(ChildStrand& strand, const ServerLedger::Write& write) {
   saved_.reset();
   // This store returns no head, so it gets no splice.
   const Term& record = *write.whole_bytes();
-  if (!ledger_.is_deleted()) saved_ = decode_whole(record.bytes()).value()[3];
+  if (!ledger_.is_deleted())
+    saved_ = ServerRecord::from(decode_whole(record.bytes()).value())->state();
   own_rows_.write(write.edits);
   for (const std::string& name : write.edits.erase) {
     timers_.erase(name);

@@ -26,7 +26,7 @@ Bytes name_of(std::size_t key) {
     names.push_back(row_format::name_of({atom("c"), Term::unsigned_integer(names.size())}).value());
   return names[key];
 }
-Term snapshot() { return tuple(integer(1), binary(external_form(atom("state")))); }
+Snapshot snapshot() { return Snapshot::of(integer(1), atom("state")); }
 
 // A ledger whose writes reach the store, and are answered, at random times.
 class SlowStore {

@@ -18,7 +18,7 @@ class LedgerOfAServer : public ::testing::Test {
     const Term from = integer(++calls);
     const Admission admission = ledger.admit(from, request(key), now);
     if (admission != Admission::fresh) return admission;
-    ledger.step(from, tuple(integer(1), binary(external_form(from))), {});
+    ledger.step(from, Snapshot::of(integer(1), from), {});
     ledger.answer(from, ok_answer(from));
     return admission;
   }
@@ -32,6 +32,10 @@ class LedgerOfAServer : public ::testing::Test {
   }
   static Term record_of(const ServerLedger::Write& write) {
     return decode_whole(write.record_term().bytes()).value();
+  }
+  static void load(ServerLedger& into, const Term& term) {
+    const ServerRecord record = ServerRecord::from(term).value();
+    into.load(record.requests(), record.side_rows());
   }
 
   ServerLedger ledger;
@@ -76,11 +80,11 @@ TEST_F(LedgerOfAServer, ASlowClockDoesNotRunAPrunedRequestAgain) {
   serve_keys(20);
   write();
   now = WallMs{60'000};
-  ledger.step(Term(), tuple(integer(1), binary(external_form(Term()))), {});
+  ledger.step(Term(), Snapshot::of(integer(1), Term()), {});
   const ServerLedger::Write pruned = write();
   EXPECT_EQ(pruned.edits.erase.size(), 20U);
   ServerLedger successor;
-  successor.load(record_of(pruned));
+  load(successor, record_of(pruned));
   EXPECT_EQ(successor.admit(atom("from"), request(integer(7)), WallMs{1'000}), Admission::refusal);
 }
 
@@ -93,8 +97,8 @@ TEST_F(LedgerOfAServer, AnEntryAnswersItsRepeatAfterAStepAhead) {
 }
 
 TEST_F(LedgerOfAServer, AHorizonFarAheadLocksNobodyOut) {
-  ledger.load(
-      tuple(atom("$server"), integer(1), integer(1), Term(), integer(7'200'000), Term::map({})));
+  load(ledger,
+       tuple(atom("$server"), integer(1), integer(1), Term(), integer(7'200'000), Term::map({})));
   EXPECT_EQ(serve(atom("key")), Admission::fresh);
   EXPECT_EQ(record_of(write())[4], to_term(now));
 }
@@ -103,7 +107,7 @@ TEST_F(LedgerOfAServer, AHandoffCarriesTheSideRows) {
   serve_keys(20);
   write();
   ServerLedger successor;
-  successor.load(ledger.record(integer(1), Term()));
+  load(successor, ledger.record(integer(1), Term()));
   EXPECT_EQ(successor.admit(atom("from"), request(integer(7)), now), Admission::retry);
   EXPECT_EQ(successor.take_replies().at(0).result, ok_answer(integer(8)));
 }

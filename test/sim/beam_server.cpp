@@ -116,15 +116,15 @@ class BeamServer : public BeamChild {
 
   void serve_dispatcher(ProcessContext& context, const Term& from, const Term& request) {
     auto [reply, writes, job] = messages(context).serve(request, wall(context));
-    if (writes && home_.bank == Bank::without_receipts) job = request[3];
-    if (job.is_atom("delete")) {
+    if (writes && home_.bank == Bank::without_receipts) job = TableChange::from(request).job;
+    if (job && std::holds_alternative<table::DeleteServer>(*job)) {
       state_.load(Term());
       row_bytes_ = 0;
       messages_->drop_own();
       ledger_.activated(ServerLedger::Activation::deleted, snapshot());
-    } else if (!job.is_nil()) {
+    } else if (job) {
       used_at_ = context.time().now;
-      state_.receive(decode_whole(job[1].bytes()).value());
+      state_.receive(decode_whole(std::get<table::RunHandler>(*job).bytes.bytes()).value());
       ledger_.step(from, snapshot(), {});
       put_rows();
     }

@@ -103,7 +103,7 @@ void list_servers_with(ProcessContext& context, Store& store, const Term& superv
 // Has the server's supervisor make the changes in their order, and answers the operator.
 class MessageEdits final : public Process {
  public:
-  MessageEdits(const MessageRequestParts& parts, Term server, std::deque<Term> changes,
+  MessageEdits(const MessageRequestParts& parts, Term server, std::deque<TableChange> changes,
                RpcDone done)
       : unowned_(parts.unowned),
         server_(std::move(server)),
@@ -121,7 +121,7 @@ class MessageEdits final : public Process {
  private:
   void attempt(ProcessContext& context) {
     if (changes_.empty()) return finish(context, atom("ok"));
-    const Term& change = changes_.front();
+    const TableChange& change = changes_.front();
     if (unowned_.is_unowned(server_[0]))
       return unowned_.edit_messages(
           context, {server_[0], server_[1]}, change,
@@ -130,7 +130,7 @@ class MessageEdits final : public Process {
           });
     context.call(
         tuple(server_[0], context.node_name()),
-        tuple(atom("edit_messages"), tuple(server_[1], change)), {kEditIsRetriedFor},
+        tuple(atom("edit_messages"), tuple(server_[1], change.term())), {kEditIsRetriedFor},
         [this](ProcessContext& own, const CallResult& result) { answered(own, result.value); });
   }
 
@@ -156,30 +156,31 @@ class MessageEdits final : public Process {
 
   UnownedData& unowned_;
   const Term server_;
-  std::deque<Term> changes_;
+  std::deque<TableChange> changes_;
   const RpcDone done_;
   Instant until_;
 };
 
 void edit_messages(ProcessContext& context, const MessageRequestParts& parts, const Term& server,
-                   std::deque<Term> changes, const RpcDone& done) {
+                   std::deque<TableChange> changes, const RpcDone& done) {
   if (!context.spawn(std::make_unique<MessageEdits>(parts, server, std::move(changes), done), {}))
     done(message_error("the node has too many processes"));
 }
 
 // A dead letter is at its target already, so it is retried as a timer there. That of a suspended
 // timer has the timer go on.
-Term retry_of(const MessageRow& row, std::span<const MessageRow> suspended, WallMs now) {
+TableOperation retry_of(const MessageRow& row, std::span<const MessageRow> suspended, WallMs now) {
   const auto dead = DeadBody::from(row.body);
   for (const MessageRow& other : suspended) {
     if (dead.source != tuple(atom("name"), other.queue.timer_name()) ||
         dead.reason != binary(Suspects::kReason))
       continue;
-    return other.update(now, with_notes(other.body, {RowNotes::in(other.body).retry, now}));
+    return table::update(other, now, with_notes(other.body, {RowNotes::in(other.body).retry, now}));
   }
   const Term name = tuple(atom("$retry"), dead.source, row.id.term());
-  return tuple(atom("set"), tuple(atom("timer"), name), to_term(now),
-               TimerBody{dead.callback, dead.bytes, now, 0, 0, {dead.notes.retry, now}}.term());
+  return table::Set{
+      RowQueue::of_timer(name), now,
+      TimerBody{dead.callback, dead.bytes, now, 0, 0, {dead.notes.retry, now}}.term()};
 }
 
 void retry_or_drop(ProcessContext& context, const MessageRequestParts& parts, const Term& server,
@@ -188,11 +189,13 @@ void retry_or_drop(ProcessContext& context, const MessageRequestParts& parts, co
   std::vector<MessageRow> suspended;
   std::ranges::copy_if(all, std::back_inserter(suspended),
                        [](const MessageRow& row) { return row.due == kSuspended; });
-  std::deque<Term> changes;
-  std::vector<Term> guards, operations;
+  std::deque<TableChange> changes;
+  std::vector<table::RowRef> guards;
+  std::vector<TableOperation> operations;
   const auto add_change = [&] {
-    changes.push_back(table_change(guards.size() == 1 ? guards[0] : Term::list(guards),
-                                   std::exchange(operations, {})));
+    TableGuard guard = table::HasAll{guards};
+    if (guards.size() == 1) guard = table::Has{guards.front()};
+    changes.push_back({std::move(guard), std::exchange(operations, {})});
     guards.clear();
   };
   for (const MessageRow& row : all) {
@@ -200,8 +203,8 @@ void retry_or_drop(ProcessContext& context, const MessageRequestParts& parts, co
     if (request.is_tuple(3) ? request[2] != integer(row.number) : !is_dead) continue;
     if (retries && !is_dead)
       return done(message_error("number " + std::to_string(row.number) + " is no dead letter"));
-    guards.push_back(row.is_present());
-    operations.push_back(row.erase());
+    guards.push_back(table::ref(row));
+    operations.push_back(table::erase(row));
     if (retries) operations.push_back(retry_of(row, suspended, wall_ms(context)));
     if (guards.size() == kRowsOfOneEdit) add_change();
   }
@@ -231,7 +234,7 @@ void serve_message_request(ProcessContext& context, const MessageRequestParts& p
     return done(RpcError{atom("error"), atom("badarg")});
   const Term server = tuple(supervisor, request[1]);
   if (request[0].is_atom("drop_all"))
-    return edit_messages(context, parts, server, {table_change(atom("always"), {atom("purge")})},
+    return edit_messages(context, parts, server, {TableChange{table::Always{}, {table::Purge{}}}},
                          done);
   const Disclosure disclosure = access.disclosure(supervisor);
   const auto with_rows = [=](ProcessContext& own, Result<std::vector<MessageRow>> rows) {

@@ -132,8 +132,8 @@ void UnownedData::remove(ProcessContext& context, const ChildKey& child, const S
   });
 }
 
-void UnownedData::edit_messages(ProcessContext& context, const ChildKey& child, const Term& change,
-                                const TermAnswer& then) {
+void UnownedData::edit_messages(ProcessContext& context, const ChildKey& child,
+                                const TableChange& change, const TermAnswer& then) {
   const auto written = [then](ProcessContext& in, const StoreResult& result) {
     then(in, result ? atom("done") : unowned_edit_failure(result));
   };
@@ -144,7 +144,7 @@ void UnownedData::edit_messages(ProcessContext& context, const ChildKey& child, 
     try {
       const Term origin = tuple(in.make_ref(), to_term(wall_ms(in)));
       MessageTable table(binary(external_form(origin)), read_side_rows(read.value()[1]));
-      const Term reply = table.serve(change, wall_ms(in)).reply;
+      const Term reply = table.serve(change).reply;
       if (!reply.is_atom("done")) return then(in, reply);
       table.commit();
       const BackupRecord record = with_rows_of(table, child, read.value());

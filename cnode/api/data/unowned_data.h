@@ -13,6 +13,7 @@
 #include "placement/owners/supervisors.h"
 #include "storage/interface/state_scan.h"
 #include "storage/stores.h"
+#include "worker/server/table_request.h"
 
 namespace supervisorring {
 
@@ -32,8 +33,8 @@ class UnownedData final : public PeerTopic {
 
   // Deletes all that is stored of the child. Answers ok or an error.
   void remove(ProcessContext&, const ChildKey&, const StoreAnswer&);
-  // Applies a table_change(). Answers as MessageEditor::edit() does, in any process.
-  void edit_messages(ProcessContext&, const ChildKey&, const Term& change, const TermAnswer&);
+  // Answers as MessageEditor::edit() does, in any process.
+  void edit_messages(ProcessContext&, const ChildKey&, const TableChange&, const TermAnswer&);
 
   Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
   void tick(ProcessContext&) override;

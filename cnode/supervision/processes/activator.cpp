@@ -416,7 +416,7 @@ void Activator::delete_server(ProcessContext& context, const Term& id,
     if (read.is_temporary()) return then(own, read.to_term());
     if (has_unsent_messages(read))
       return parts_.dispatcher.access().activate_and_ask(
-          own, tuple(sup_.name, id), table_change(atom("always"), {}, atom("delete")),
+          own, tuple(sup_.name, id), {table::Always{}, {}, table::DeleteServer{}},
           [then](ProcessContext& in, const auto& answer) { then(in, deletion_answer(answer)); });
     sup_.servers->forget(id);
     delete_child(own);

@@ -22,16 +22,19 @@ constexpr Duration kEditPatience = std::chrono::seconds(2);
 constexpr Duration kEditPoll = std::chrono::milliseconds(100);
 constexpr Duration kLongestEdit = std::chrono::seconds(30);
 
-bool is_purge(const Term& change) { return change[2] == list({atom("purge")}); }
+bool is_purge(const TableChange& change) {
+  return change.operations.size() == 1 &&
+         std::holds_alternative<table::Purge>(change.operations.front());
+}
 
 // Returns the reply and the edits. A purge also takes rows that cannot be read. Throws BadTerm.
 std::pair<Term, store::SideRowEdits> edited_rows(ProcessContext& context,
                                                  std::span<const store::SideRow> rows,
-                                                 const Term& change) {
+                                                 const TableChange& change) {
   if (!is_purge(change)) {
     const Term origin = tuple(context.make_ref(), to_term(wall_ms(context)));
     MessageTable table(binary(external_form(origin)), rows);
-    const Term reply = table.serve(change, wall_ms(context)).reply;
+    const Term reply = table.serve(change).reply;
     return {reply, table.commit()};
   }
   store::SideRowEdits edits;
@@ -56,12 +59,18 @@ Store::Answer in_this_process(ProcessContext& context, Store::Answer then) {
 
 void MessageEditor::edit(ProcessContext& context, const Term& from, const Term& id,
                          const Term& change) {
-  if (!sup_.is_unlisted(id) || !change.is_tagged("$messages", 4) || !change[3].is_nil())
-    return context.reply(from, tuple(atom("failed"), atom("badarg")));
+  std::optional<TableChange> parsed;
+  try {
+    if (sup_.is_unlisted(id) && TableChange::is_one(change)) parsed = TableChange::from(change);
+  } catch (const BadTerm& error) {
+    return context.reply(from, server::failed(binary(error.what())));
+  }
+  if (!parsed || parsed->job) return context.reply(from, server::failed(atom("badarg")));
+
   const Instant now = context.time().now;
-  const auto edit = std::make_shared<Edit>(Edit{from, id, change, now, now});
+  const auto edit = std::make_shared<Edit>(Edit{from, id, *std::move(parsed), now, now});
   if (!edits_.emplace(id, edit).second) return context.reply(from, error_answer(atom("busy")));
-  if (is_purge(change)) dispatcher_.hold(tuple(sup_.name, id), now + kLongestEdit);
+  if (is_purge(edit->change)) dispatcher_.hold(tuple(sup_.name, id), now + kLongestEdit);
   go_on(context, edit);
 }
 

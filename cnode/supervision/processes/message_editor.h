@@ -11,6 +11,7 @@
 
 #include "placement/owners/supervisors.h"
 #include "storage/interface/store.h"
+#include "worker/server/table_request.h"
 
 namespace supervisorring {
 
@@ -22,7 +23,7 @@ class MessageEditor {
   MessageEditor(LocalSup& local, SupervisorState& sup, Store& store, Dispatcher& dispatcher)
       : local_(local), sup_(sup), store_(store), dispatcher_(dispatcher) {}
 
-  // `change` is a table_change() without a job. The reply is the table's, {failed, Reason}, or
+  // `change` is a TableChange without a job. The reply is the table's, {failed, Reason}, or
   // {error, Reason} if it is worth trying again.
   void edit(ProcessContext&, const Term& from, const Term& id, const Term& change);
   // Returns false if the message is not for it.
@@ -35,7 +36,8 @@ class MessageEditor {
  private:
   struct Edit {
     enum class Phase : std::uint8_t { gathering, asking, awaiting_start, writing, over };
-    Term from, id, change;
+    Term from, id;
+    TableChange change;
     Instant began, quiet_since;
     Phase phase = Phase::gathering;
   };

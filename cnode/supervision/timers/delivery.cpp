@@ -6,10 +6,11 @@
 namespace supervisorring {
 
 void Delivery::start(ProcessContext& context, WallMs /*confirmed*/) {
-  conclude(context, {rows_[0].update(kParked, rows_[0].body)});
+  conclude(context, {table::update(rows_.front(), kParked, rows_.front().body)});
 }
 
-std::optional<Term> Delivery::correction_of(ProcessContext& context, const MessageRow& row) const {
+std::optional<table::Update> Delivery::correction_of(ProcessContext& context,
+                                                     const MessageRow& row) const {
   const WallMs now = wall_ms(context);
   const auto due = corrected_due(row, parts_.history, now);
   if (!due || *due <= now) return std::nullopt;
@@ -18,7 +19,7 @@ std::optional<Term> Delivery::correction_of(ProcessContext& context, const Messa
 
 // A server may have been passivated or moved while the delivery has waited for another one. Giving
 // up would lose the outcome of an attempt, so that the handler would run once more than it may.
-void Delivery::ask(ProcessContext& context, const Party& party, const Term& request,
+void Delivery::ask(ProcessContext& context, const Party& party, const TableChange& request,
                    const ServerAccess::Then& then, int activations) {
   const auto again = [=, this](ProcessContext& own, const ServerAnswer& activated) {
     if (is_abandoned() || activated.kind != ServerAnswer::Kind::replied)
@@ -35,14 +36,14 @@ void Delivery::ask(ProcessContext& context, const Party& party, const Term& requ
               });
 }
 
-void Delivery::ask_own(ProcessContext& context, const Term& guard, std::vector<Term> operations,
-                       const ServerAccess::Then& then) {
+void Delivery::ask_own(ProcessContext& context, const TableGuard& guard,
+                       std::vector<TableOperation> operations, const ServerAccess::Then& then) {
   if (is_abandoned()) return;
-  ask(context, {server_, &pid_}, table_change(guard, std::move(operations)), then);
+  ask(context, {server_, &pid_}, {guard, std::move(operations)}, then);
 }
 
-void Delivery::conclude(ProcessContext& context, std::vector<Term> operations) {
-  ask_own(context, rows_[0].is_present(), std::move(operations), next(&Delivery::concluded));
+void Delivery::conclude(ProcessContext& context, std::vector<TableOperation> operations) {
+  ask_own(context, table::has(rows_.front()), std::move(operations), next(&Delivery::concluded));
 }
 
 void Delivery::concluded(ProcessContext& context, const ServerAnswer& answer) {

@@ -20,12 +20,6 @@
 
 namespace supervisorring {
 
-// Each receipt is a queue of its own, but those of one listing form one of these.
-struct DueQueue {
-  std::vector<MessageRow> rows;  // the first ones, and at least one
-  std::size_t length = 0;
-};
-
 class Delivery : public std::enable_shared_from_this<Delivery> {
  public:
   enum class End : std::uint8_t {
@@ -92,15 +86,15 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
     std::optional<WallMs> as_of = {};
   };
   // The request must run no handler, since it may be sent again.
-  void ask(ProcessContext&, const Party&, const Term& request, const ServerAccess::Then&,
+  void ask(ProcessContext&, const Party&, const TableChange& request, const ServerAccess::Then&,
            int activations = 0);
-  void ask_own(ProcessContext&, const Term& guard, std::vector<Term> operations,
+  void ask_own(ProcessContext&, const TableGuard& guard, std::vector<TableOperation> operations,
                const ServerAccess::Then&);
-  void conclude(ProcessContext&, std::vector<Term> operations);
+  void conclude(ProcessContext&, std::vector<TableOperation> operations);
   void concluded(ProcessContext&, const ServerAnswer&);
   virtual void end_turn(ProcessContext&) {}
   // Returns the operation that puts the row off, if only a step of the clock has made it due.
-  std::optional<Term> correction_of(ProcessContext&, const MessageRow&) const;
+  std::optional<table::Update> correction_of(ProcessContext&, const MessageRow&) const;
 
   const Parts& parts_;
   ServerAccess& access_;

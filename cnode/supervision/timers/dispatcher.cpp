@@ -34,18 +34,13 @@ constexpr Duration kWakeAgainAfter = std::chrono::milliseconds(100);
 // A page of a restore is written by then, or has failed.
 constexpr Duration kRestorePause = std::chrono::seconds(5);
 
-// Throws BadTerm.
-std::vector<DueQueue> queues_in(const Term& listing) {
-  if (!listing.is_tuple(2)) throw BadTerm("expected a listing, got " + to_text(listing, 100));
+// Each receipt is a queue of its own, but one delivery checks all those of a listing.
+std::vector<DueQueue> with_receipts_joined(std::vector<DueQueue> listed) {
   std::vector<DueQueue> queues;
   DueQueue receipts;
-  for (const Term& listed : listing[0].elements()) {
-    const RowQueue name(listed[0]);
-    DueQueue queue{{}, static_cast<std::size_t>(listed[1].to_int64())};
-    for (const Term& row : listed[2].elements())
-      queue.rows.push_back(MessageRow::from_listing(name, row));
-    if (queue.rows.empty()) continue;
-    if (name.kind() == RowKind::receipt) receipts.rows.push_back(queue.rows[0]);
+  for (DueQueue& queue : listed) {
+    const MessageRow& first = queue.rows.front();
+    if (first.queue.kind() == RowKind::receipt) receipts.rows.push_back(first);
     else queues.push_back(std::move(queue));
   }
   if (!receipts.rows.empty()) queues.push_back(std::move(receipts));
@@ -368,8 +363,7 @@ void Dispatcher::go_on(ProcessContext& context, const WakeupPtr& wakeup) {
   const WallMs confirmed = wakeup->pid.node() == context.node_name() ? wakeup->confirmed : WallMs{};
   std::vector<Term> busy(wakeup->busy.begin(), wakeup->busy.end());
   std::ranges::sort(busy, precedes);  // The simulator replays the bytes.
-  access_.ask(context, wakeup->pid, tuple(atom("$messages"), Term::list(std::move(busy))),
-              wall_ms(context),
+  access_.ask(context, wakeup->pid, TableQuery{std::move(busy)},
               [this, wakeup, confirmed](ProcessContext& own, const ServerAnswer& answer) {
                 if (wakeup->phase == Wakeup::Phase::over) return;
                 wakeup->phase = Wakeup::Phase::running_deliveries;
@@ -381,32 +375,32 @@ void Dispatcher::go_on(ProcessContext& context, const WakeupPtr& wakeup) {
               });
 }
 
-void Dispatcher::listed(ProcessContext& context, const WakeupPtr& wakeup, const Term& listing,
+void Dispatcher::listed(ProcessContext& context, const WakeupPtr& wakeup, const Term& answer,
                         WallMs confirmed) {
-  std::vector<DueQueue> queues;
+  TableListing listing;
   try {
-    queues = queues_in(listing);
+    listing = TableListing::from(answer);
   } catch (const BadTerm& error) {
     context.log(LogLevel::error, "the timers and messages of " + to_text(wakeup->server, 300) +
                                      " cannot be read: " + error.what());
     return end_wakeup(context, wakeup, Retry::no);
   }
   const bool is_here = wakeup->pid.node() == context.node_name();
-  if (listing[1].is_int64() && (is_here || access_.owns(context, wakeup->server))) {
+  if (listing.next_due && (is_here || access_.owns(context, wakeup->server))) {
     // The server goes by its own clock, which may be behind this one.
-    const Duration pause = !queues.empty() ? Duration{}
-                           : is_here       ? std::chrono::milliseconds(1)
-                                           : kWakeAgainAfter;
-    set_alarm(context, wakeup->server,
-              std::max(WallMs{listing[1].to_int64()}, wall_ms(context) + pause));
+    const Duration pause = !listing.queues.empty() ? Duration{}
+                           : is_here               ? std::chrono::milliseconds(1)
+                                                   : kWakeAgainAfter;
+    set_alarm(context, wakeup->server, std::max(*listing.next_due, wall_ms(context) + pause));
   }
-  for (DueQueue& queue : queues) run_delivery(context, wakeup, std::move(queue), confirmed);
+  for (DueQueue& queue : with_receipts_joined(std::move(listing.queues)))
+    run_delivery(context, wakeup, std::move(queue), confirmed);
   go_on(context, wakeup);
 }
 
 void Dispatcher::run_delivery(ProcessContext& context, const WakeupPtr& wakeup, DueQueue queue,
                               WallMs confirmed) {
-  const RowKind kind = queue.rows[0].queue.kind();
+  const RowKind kind = queue.rows.front().queue.kind();
   const bool is_timer = kind == RowKind::timer;
   if (is_timer && wakeup->timers == kTimersAtOnce) return void(wakeup->has_news = true);
   if (is_timer) ++wakeup->timers;

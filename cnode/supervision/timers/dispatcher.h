@@ -109,7 +109,7 @@ class Dispatcher final : public PeerTopic {
   void activated(ProcessContext&, const WakeupPtr&, const Term& pid);
   void activate(ProcessContext&, const WakeupPtr&);
   void go_on(ProcessContext&, const WakeupPtr&);
-  void listed(ProcessContext&, const WakeupPtr&, const Term& listing, WallMs confirmed);
+  void listed(ProcessContext&, const WakeupPtr&, const Term& answer, WallMs confirmed);
   void run_delivery(ProcessContext&, const WakeupPtr&, DueQueue, WallMs confirmed);
   enum class Retry : bool { no, yes };
   void instance_lost(ProcessContext&, const WakeupPtr&, Retry);

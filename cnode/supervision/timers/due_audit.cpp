@@ -121,15 +121,15 @@ void DueAudit::correct(ProcessContext& context, const Term& server, const StoreR
   const BytesView record = read.value()[0].bytes();
   budget_ -= std::ssize(record) / kAuditedBytesPerUnit + std::ssize(*rows) / kAuditBudget;
   const WallMs now = wall_ms(context), written_at = time_of_last_write(record);
-  Term guard;
-  std::vector<Term> operations;
+  TableGuard guard;
+  std::vector<TableOperation> operations;
   for (const MessageRow& row : *rows) {
     const auto due = corrected_due(row, history_, now, written_at);
     if (!due || *due >= row.due) continue;
     if (*due > now + ClockHistory::kSettlesAfter && !history_.is_settled()) {
       plan_pass(context.time().now, ClockHistory::kSettlesAfter);
     } else {
-      guard = row.is_present();
+      guard = table::has(row);
       operations.push_back(wait_until(row, *due, now));
     }
   }
@@ -141,7 +141,7 @@ void DueAudit::correct(ProcessContext& context, const Term& server, const StoreR
   };
   ++open_;
   access_.activate(context, server,
-                   [this, concluded, now, change = table_change(guard, std::move(operations))](
+                   [this, concluded, now, change = TableChange{guard, std::move(operations)}](
                        ProcessContext& own, const ServerAnswer& pid) {
                      --open_;
                      if (pid.kind != ServerAnswer::Kind::replied) concluded(own, pid);

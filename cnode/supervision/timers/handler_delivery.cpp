@@ -29,10 +29,11 @@ std::string HandlerDelivery::server_text(const Term& server) {
   return "server " + to_text(id, 200) + " of " + to_text(supervisor, 100);
 }
 
-Term HandlerDelivery::burial(ProcessContext& context, const Term& callback, const Term& bytes,
-                             const Term& source, const RetryPolicy& retry) {
+table::Append HandlerDelivery::burial(ProcessContext& context, const Term& callback,
+                                      const Term& bytes, const Term& source,
+                                      const RetryPolicy& retry) {
   dead_ = {callback, bytes, source, binary(to_text(crash_, 500)), wall_ms(context), {retry}};
-  return tuple(atom("append"), tuple(atom("dead"), Term()), to_term(kParked), dead_.term());
+  return {RowQueue::of_dead_letters(), kParked, dead_.term()};
 }
 
 void HandlerDelivery::report_burial(ProcessContext& context, const Term& server) const {
@@ -64,7 +65,7 @@ void HandlerDelivery::report_failure(ProcessContext& context, const Term& reason
 // ---- suspects --------------------------------------------------------------------------------
 
 void HandlerDelivery::try_suspect(ProcessContext& context, std::int64_t marks) {
-  if (!parts_.suspects.may_have_killed(context, rows_[0], target_pid_)) --marks;
+  if (!parts_.suspects.may_have_killed(context, rows_.front(), target_pid_)) --marks;
   if (marks <= 0) return mark(context, 1);
   rows_.resize(1);
   if (marks >= Suspects::kMaxMarks) {
@@ -82,7 +83,7 @@ void HandlerDelivery::try_suspect(ProcessContext& context, std::int64_t marks) {
 }
 
 void HandlerDelivery::mark(ProcessContext& context, std::int64_t marks) {
-  std::vector<Term> operations;
+  std::vector<TableOperation> operations;
   marked_ = rows_;
   for (MessageRow& row : marked_) {
     RowNotes notes = RowNotes::in(row.body);
@@ -91,14 +92,15 @@ void HandlerDelivery::mark(ProcessContext& context, std::int64_t marks) {
     notes.marked_at = wall_ms(context);
     notes.marked_in = parts_.suspects.incarnation_of(target_pid_.node());
     row.body = with_notes(row.body, notes);
-    operations.push_back(row.update(row.due, row.body));
+    operations.push_back(table::update(row, row.due, row.body));
   }
   confirm(context, std::move(operations));
 }
 
-void HandlerDelivery::confirm(ProcessContext& context, std::vector<Term> operations) {
+void HandlerDelivery::confirm(ProcessContext& context, std::vector<TableOperation> operations) {
   confirmed_ = wall_ms(context);
-  ask_own(context, rows_[0].is_present(), std::move(operations), next(&HandlerDelivery::confirmed));
+  ask_own(context, table::has(rows_.front()), std::move(operations),
+          next(&HandlerDelivery::confirmed));
 }
 
 // The mark of a superseded delivery may have waited through a death that another one has caused

@@ -30,10 +30,10 @@ class HandlerDelivery : public Delivery {
   bool has_turn() const { return turn_ != Suspects::Turn::none; }
   void end_turn(ProcessContext&) final;
   // Makes the attempt after a write that has found the first row at its server.
-  void confirm(ProcessContext&, std::vector<Term> operations);
+  void confirm(ProcessContext&, std::vector<TableOperation> operations);
 
-  Term burial(ProcessContext&, const Term& callback, const Term& bytes, const Term& source,
-              const RetryPolicy&);
+  table::Append burial(ProcessContext&, const Term& callback, const Term& bytes, const Term& source,
+                       const RetryPolicy&);
   bool has_buried() const { return !dead_.reason.is_nil(); }
   void report_burial(ProcessContext&, const Term& server) const;
   void report_failure(ProcessContext&, const Term& reason, std::chrono::milliseconds pause) const;

@@ -30,18 +30,18 @@ bool finds_passivated(const ServerAnswer& answer) {
 }  // namespace
 
 void MessageDelivery::start(ProcessContext& context, WallMs confirmed) {
-  if (const auto correction = correction_of(context, rows_[0]))
+  if (const auto correction = correction_of(context, rows_.front()))
     return conclude(context, {*correction});
 
   // Each origin has a receipt of its own, so only its messages can guard each other's order.
-  const auto goes_apart = [origin = rows_[0].id.origin](const MessageRow& row) {
+  const auto goes_apart = [origin = rows_.front().id.origin](const MessageRow& row) {
     return row.id.origin != origin || RowNotes::in(row.body).marks > 0;
   };
   rows_.erase(std::find_if(rows_.begin() + 1, rows_.end(), goes_apart), rows_.end());
   confirmed_ = confirmed;
 
   const auto cached = access_.recent_pid(context, target());
-  const bool is_suspect = parts_.suspects.marks_of(context, rows_[0]).has_value();
+  const bool is_suspect = parts_.suspects.marks_of(context, rows_.front()).has_value();
   if (is_suspect) parts_.guard.suspect(target());
   is_cached_pid_ = cached && !is_suspect;
   if (is_cached_pid_) target_activated(context, {ServerAnswer::Kind::replied, *cached});
@@ -75,12 +75,11 @@ void MessageDelivery::missed_turn(ProcessContext& context) {
   acknowledge(context, ServerAnswer{.value = atom("no_turn")});
 }
 
-Term MessageDelivery::in_turn(ProcessContext& context, std::size_t index) const {
+table::Next MessageDelivery::in_turn(ProcessContext& context, std::size_t index) const {
   const RowId& id = rows_[index].id;
   const std::int64_t previous = index == delivered_ ? 0 : rows_[index - 1].id.counter;
   const RowQueue receipt(ReceiptKey{server_, id.origin});
-  return tuple(atom("next"), receipt.term(), integer(previous), integer(id.counter),
-               to_term(wall_ms(context) + kReceiptIsKept));
+  return {receipt, previous, id.counter, wall_ms(context) + kReceiptIsKept};
 }
 
 // Only a few suspects have a turn at a time, and it would run out while they wait for room.
@@ -113,8 +112,8 @@ void MessageDelivery::send_batch(ProcessContext& context) {
   unanswered_ = rows_.size() - delivered_;
   batch_ = parts_.windows.open(target_pid_, unanswered_, context.time().now);
   for (std::size_t index = delivered_; index < rows_.size(); ++index) {
-    const Term job = tuple(atom("cast"), MessageBody::from(rows_[index].body).bytes);
-    access_.ask(context, target_pid_, table_change(in_turn(context, index), {}, job), confirmed_,
+    const table::RunHandler job{atom("cast"), MessageBody::from(rows_[index].body).bytes};
+    access_.ask(context, target_pid_, {in_turn(context, index), {}, job}, confirmed_,
                 [this, alive = shared_from_this(), index](ProcessContext& own, const auto& answer) {
                   answers_[index] = answer;
                   if (--unanswered_ == 0) batch_answered(own);
@@ -169,16 +168,16 @@ void MessageDelivery::delivered(ProcessContext& context) {
 
 void MessageDelivery::begin_burial(ProcessContext& context) {
   confirmed_ = wall_ms(context);  // The handler may have outlasted the last confirmation.
-  ask_own(context, rows_[delivered_].is_present(), {}, next(&MessageDelivery::bury_message));
+  ask_own(context, table::has(rows_[delivered_]), {}, next(&MessageDelivery::bury_message));
 }
 
 void MessageDelivery::bury_message(ProcessContext& context, const ServerAnswer& confirmation) {
   if (!confirmation.is("done")) return concluded(context, confirmation);
   const auto message = MessageBody::from(rows_[delivered_].body);
-  const Term bury = burial(context, atom("cast"), message.bytes, tuple(atom("from"), server_),
-                           message.notes.retry);
-  ask(context, {target(), &target_pid_, confirmed_},
-      table_change(in_turn(context, delivered_), {bury}), next(&MessageDelivery::message_buried));
+  const table::Append bury = burial(context, atom("cast"), message.bytes,
+                                    tuple(atom("from"), server_), message.notes.retry);
+  ask(context, {target(), &target_pid_, confirmed_}, {in_turn(context, delivered_), {bury}},
+      next(&MessageDelivery::message_buried));
 }
 
 void MessageDelivery::message_buried(ProcessContext& context, const ServerAnswer& answer) {
@@ -191,16 +190,16 @@ void MessageDelivery::message_buried(ProcessContext& context, const ServerAnswer
 // Erases what has been delivered, and postpones the next message if it has met an obstacle.
 void MessageDelivery::acknowledge(ProcessContext& context,
                                   const std::optional<ServerAnswer>& obstacle) {
-  std::vector<Term> operations;
+  std::vector<TableOperation> operations;
   operations.reserve(delivered_ + 1);
   for (std::size_t index = 0; index < delivered_; ++index)
-    operations.push_back(rows_[index].erase());
+    operations.push_back(table::erase(rows_[index]));
   if (delivered_ == length_) end_ = End::drained;
   // The erasure of a suspect or a dead letter must not get lost. An instance is on another member
   // only for a while, so its erasure is saved at once too.
   if (!obstacle && marked_.empty() && !has_buried() && pid_.node() == context.node_name()) {
     if (is_abandoned()) return;
-    return access_.ask(context, pid_, table_change(atom("delivered"), operations), wall_ms(context),
+    return access_.ask(context, pid_, {table::Delivered{}, operations}, wall_ms(context),
                        [this, alive = shared_from_this(), operations](ProcessContext& own,
                                                                       const ServerAnswer& answer) {
                          if (!answer.is("done")) conclude(own, operations);
@@ -213,12 +212,13 @@ void MessageDelivery::acknowledge(ProcessContext& context,
   if (has_died && !is_current()) return concluded(context, {});
   if (has_died && !marked_.empty()) rows_ = std::exchange(marked_, {});
   for (std::size_t index = delivered_; index < marked_.size(); ++index)
-    operations.push_back(rows_[index].update(rows_[index].due, rows_[index].body));
+    operations.push_back(table::update(rows_[index], rows_[index].due, rows_[index].body));
   if (obstacle) operations.push_back(postponement(context, *obstacle));
   conclude(context, std::move(operations));
 }
 
-Term MessageDelivery::postponement(ProcessContext& context, const ServerAnswer& obstacle) const {
+table::Update MessageDelivery::postponement(ProcessContext& context,
+                                            const ServerAnswer& obstacle) const {
   const MessageRow& row = rows_[delivered_];
   auto message = MessageBody::from(row.body);
   auto delay = delay_asked_in(obstacle);
@@ -240,7 +240,7 @@ Term MessageDelivery::postponement(ProcessContext& context, const ServerAnswer& 
                                          failure_summary(obstacle.value));
   }
   message.notes.since = wall_ms(context);
-  return row.update(shifted(*message.notes.since, *delay), message.term());
+  return table::update(row, shifted(*message.notes.since, *delay), message.term());
 }
 
 }  // namespace supervisorring

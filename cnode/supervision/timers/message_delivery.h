@@ -19,7 +19,7 @@ class MessageDelivery final : public HandlerDelivery {
   std::string subject() const override { return "a message to " + server_text(target()); }
 
   const Term& target() const { return rows_.front().queue.target(); }
-  Term in_turn(ProcessContext&, std::size_t index) const;
+  table::Next in_turn(ProcessContext&, std::size_t index) const;
   void target_activated(ProcessContext&, const ServerAnswer&);
   void offer(ProcessContext&, Duration confirmation_lasts);
   void got_room(ProcessContext&);
@@ -31,7 +31,7 @@ class MessageDelivery final : public HandlerDelivery {
   void bury_message(ProcessContext&, const ServerAnswer&);
   void message_buried(ProcessContext&, const ServerAnswer&);
   void acknowledge(ProcessContext&, const std::optional<ServerAnswer>& obstacle);
-  Term postponement(ProcessContext&, const ServerAnswer& obstacle) const;
+  table::Update postponement(ProcessContext&, const ServerAnswer& obstacle) const;
 
   bool is_cached_pid_ = false;
   int reactivations_ = 0;

@@ -22,21 +22,19 @@ void ReceiptCheck::start(ProcessContext& context, WallMs /*confirmed*/) {
 
 void ReceiptCheck::sender_checked(ProcessContext& context, const MessageRow& row, bool is_needed) {
   auto receipt = ReceiptBody::from(row.body);
-  if (!is_needed && receipt.is_released) return add_change(context, row.erase());
+  if (!is_needed && receipt.is_released) return add_change(context, table::erase(row));
   receipt.is_released = !is_needed;
   const WallMs due = wall_ms(context) + (is_needed ? kReceiptIsKept : kReleasedReceiptIsKept);
-  add_change(context, tuple(atom("set"), row.queue.term(), to_term(due), receipt.term()));
+  add_change(context, table::Set{row.queue, due, receipt.term()});
 }
 
 // If a new message has renewed one of the receipts, the next listing has the others again.
-void ReceiptCheck::add_change(ProcessContext& context, Term operation) {
+void ReceiptCheck::add_change(ProcessContext& context, TableOperation operation) {
   changes_.push_back(std::move(operation));
   if (changes_.size() < rows_.size()) return;
-  std::vector<Term> guards;
-  guards.reserve(rows_.size());
-  for (const MessageRow& row : rows_) guards.push_back(row.is_present());
-  ask_own(context, Term::list(std::move(guards)), std::move(changes_),
-          next(&ReceiptCheck::concluded));
+  table::HasAll guard;
+  for (const MessageRow& row : rows_) guard.rows.push_back(table::ref(row));
+  ask_own(context, guard, std::move(changes_), next(&ReceiptCheck::concluded));
 }
 
 }  // namespace supervisorring

@@ -14,9 +14,9 @@ class ReceiptCheck final : public Delivery {
 
  private:
   void sender_checked(ProcessContext&, const MessageRow&, bool is_needed);
-  void add_change(ProcessContext&, Term operation);
+  void add_change(ProcessContext&, TableOperation operation);
 
-  std::vector<Term> changes_;
+  std::vector<TableOperation> changes_;
 };
 
 }  // namespace supervisorring

@@ -41,10 +41,10 @@ std::optional<WallMs> corrected_due(const MessageRow& row, const ClockHistory& h
   return since ? history.corrected(*since, row.due, now) : std::nullopt;
 }
 
-Term wait_until(const MessageRow& row, WallMs due, WallMs now) {
+table::Update wait_until(const MessageRow& row, WallMs due, WallMs now) {
   RowNotes notes = RowNotes::in(row.body);
   notes.since = now;
-  return row.update(due, with_notes(row.body, notes));
+  return table::update(row, due, with_notes(row.body, notes));
 }
 
 }  // namespace supervisorring

@@ -21,6 +21,6 @@ inline constexpr Duration kReleasedReceiptIsKept =
 std::optional<WallMs> corrected_due(const MessageRow&, const ClockHistory&, WallMs now,
                                     WallMs written_at = {});
 // Returns the operation that has the row wait from now until then.
-Term wait_until(const MessageRow&, WallMs due, WallMs now);
+table::Update wait_until(const MessageRow&, WallMs due, WallMs now);
 
 }  // namespace supervisorring

@@ -31,6 +31,20 @@ ServerAnswer read_served(const CallResult& result) {
   return {is_refusal ? unavailable : failed, value};
 }
 
+// No request is sent twice under one key, so the server may forget each at once.
+void call_table(ProcessContext& context, const Term& pid, const Term& request, WallMs as_of,
+                ServerAccess::Then then) {
+  const Term key = context.make_ref();
+  const Term expires = to_term(as_of + ServerAccess::kRequestLife);
+  context.call(pid, tuple(atom("$request"), key, expires, expires, atom("false"), request),
+               {kDeliveryTimeout},
+               [key, then = std::move(then)](ProcessContext& own, const CallResult& result) {
+                 if (result.value.is_tagged("$served", 3) && result.value[1].is_pid())
+                   own.send_noconnect(result.value[1], tuple(atom("$forget"), key));
+                 then(own, read_served(result));
+               });
+}
+
 }  // namespace
 
 Result<std::vector<MessageRow>> message_rows_in(const StoreResult& read,
@@ -44,10 +58,6 @@ Result<std::vector<MessageRow>> message_rows_in(const StoreResult& read,
         rows.push_back(MessageRow::decode(side_row));
   } catch (const BadTerm& error) { return Error{error.what()}; }
   return rows;
-}
-
-Term table_change(const Term& guard, std::vector<Term> operations, const Term& job) {
-  return tuple(atom("$messages"), guard, Term::list(std::move(operations)), job);
 }
 
 SupervisorState* ServerAccess::supervisor(const Term& name) const {
@@ -117,22 +127,18 @@ std::optional<Term> ServerAccess::recent_pid(ProcessContext& context, const Term
   return recent_.find(server, context.time().now);
 }
 
-// No request is sent twice under one key, so the server may forget each at once.
-void ServerAccess::ask(ProcessContext& context, const Term& pid, const Term& request, WallMs as_of,
+void ServerAccess::ask(ProcessContext& context, const Term& pid, const TableChange& change,
+                       WallMs as_of, Then then) {
+  call_table(context, pid, change.term(), as_of, std::move(then));
+}
+
+void ServerAccess::ask(ProcessContext& context, const Term& pid, const TableQuery& query,
                        Then then) {
-  const Term key = context.make_ref();
-  const Term expires = to_term(as_of + kRequestLife);
-  context.call(pid, tuple(atom("$request"), key, expires, expires, atom("false"), request),
-               {kDeliveryTimeout},
-               [key, then = std::move(then)](ProcessContext& own, const CallResult& result) {
-                 if (result.value.is_tagged("$served", 3) && result.value[1].is_pid())
-                   own.send_noconnect(result.value[1], tuple(atom("$forget"), key));
-                 then(own, read_served(result));
-               });
+  call_table(context, pid, query.term(), wall_ms(context), std::move(then));
 }
 
 void ServerAccess::activate_and_ask(ProcessContext& context, const Term& server,
-                                    const Term& request, const Then& then) {
+                                    const TableChange& request, const Then& then) {
   activate(context, server, [=, this](ProcessContext& own, const ServerAnswer& pid) {
     if (pid.kind != ServerAnswer::Kind::replied) then(own, pid);
     else ask(own, pid.value, request, wall_ms(own), then);

@@ -13,7 +13,7 @@
 #include "otp/term/reason_text.h"
 #include "placement/owners/supervisors.h"
 #include "storage/interface/store.h"
-#include "worker/server/message_rows.h"
+#include "worker/server/table_request.h"
 
 namespace supervisorring {
 
@@ -29,9 +29,6 @@ struct ServerAnswer {
 
   bool is(const char* reply) const { return kind == Kind::replied && value.is_atom(reply); }
 };
-
-// Returns the request that applies the operations if the guard holds, together with the job.
-Term table_change(const Term& guard, std::vector<Term> operations, const Term& job = {});
 
 // Takes the answer of Store::read().
 Result<std::vector<MessageRow>> message_rows_in(const StoreResult&,
@@ -67,9 +64,11 @@ class ServerAccess {
   std::optional<Term> recent_pid(ProcessContext&, const Term& server) const;
   void forget_pids() { recent_.clear(); }
   // The server refuses the request once kRequestLife has passed since `as_of`.
-  void ask(ProcessContext&, const Term& pid, const Term& request, WallMs as_of, Then);
+  void ask(ProcessContext&, const Term& pid, const TableChange&, WallMs as_of, Then);
+  // The reply is the term of a TableListing.
+  void ask(ProcessContext&, const Term& pid, const TableQuery&, Then);
   static constexpr Duration kRequestLife = 2 * server::kClockSkew;
-  void activate_and_ask(ProcessContext&, const Term& server, const Term& request, const Then&);
+  void activate_and_ask(ProcessContext&, const Term& server, const TableChange&, const Then&);
   // Reads the rows from the store, and activates nothing.
   void read(ProcessContext&, const Term& server, Rows, std::optional<RowKind> only = {}) const;
 

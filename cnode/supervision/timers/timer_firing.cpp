@@ -18,16 +18,16 @@ void TimerFiring::start(ProcessContext& context, WallMs /*confirmed*/) {
 
 // A periodic timer keeps its phase, and skips the periods that it has missed. It fires before `at`
 // if the clock has stepped back.
-Term TimerFiring::after_firing(ProcessContext& context) const {
+TableOperation TimerFiring::after_firing(ProcessContext& context) const {
   auto timer = TimerBody::from(row().body);
-  if (timer.every_ms == 0) return row().erase();
+  if (timer.every_ms == 0) return table::erase(row());
   const WallMs now = wall_ms(context);
   const WallMs fired_at = timer.at > now + 2 * RingTime::kTolerance ? now : std::max(now, timer.at);
   const std::chrono::milliseconds period(timer.every_ms);
   timer.at = shifted(fired_at, period - ((fired_at - timer.at) % period + period) % period);
   timer.crashes = 0;
   timer.notes = {timer.notes.retry, now};
-  return tuple(atom("set"), row().queue.term(), to_term(timer.at), timer.term());
+  return table::Set{row().queue, timer.at, timer.term()};
 }
 
 void TimerFiring::attempt(ProcessContext& context) {
@@ -35,9 +35,9 @@ void TimerFiring::attempt(ProcessContext& context) {
   if (pid_.node() != target_pid_.node()) return concluded(context, {});
 
   const auto timer = TimerBody::from(row().body);
-  const Term job = tuple(timer.callback, timer.bytes);
-  access_.ask(context, pid_, table_change(row().is_present(), {after_firing(context)}, job),
-              wall_ms(context), next(&TimerFiring::fired));
+  const table::RunHandler job{timer.callback, timer.bytes};
+  access_.ask(context, pid_, {table::has(row()), {after_firing(context)}, job}, wall_ms(context),
+              next(&TimerFiring::fired));
 }
 
 void TimerFiring::fired(ProcessContext& context, const ServerAnswer& answer) {
@@ -46,7 +46,7 @@ void TimerFiring::fired(ProcessContext& context, const ServerAnswer& answer) {
   if (answer.has_died) parts_.suspects.instance_died(context);
   if (delay_asked_in(answer)) return postpone_timer(context, answer);
   if (answer.kind == ServerAnswer::Kind::unavailable && !answer.has_died && !marked_.empty())
-    return conclude(context, {row().update(row().due, row().body)});
+    return conclude(context, {table::update(row(), row().due, row().body)});
   if (answer.kind != ServerAnswer::Kind::failed) {
     if (timer.every_ms == 0 && length_ == 1) end_ = End::drained;
     return concluded(context, answer);
@@ -58,16 +58,17 @@ void TimerFiring::fired(ProcessContext& context, const ServerAnswer& answer) {
 
 void TimerFiring::bury_suspect(ProcessContext& context) {
   const bool repeats = TimerBody::from(row().body).every_ms > 0;
-  bury_timer(context, repeats ? row().update(kSuspended, row().body) : row().erase());
+  if (repeats) bury_timer(context, table::update(row(), kSuspended, row().body));
+  else bury_timer(context, table::erase(row()));
 }
 
-void TimerFiring::bury_timer(ProcessContext& context, const Term& operation) {
+void TimerFiring::bury_timer(ProcessContext& context, const TableOperation& operation) {
   const auto timer = TimerBody::from(row().body);
   const Term& name = row().queue.timer_name();
   const Term retried = name.is_tagged("$retry", 3) ? name[1] : Term();
   const Term source =
       retried.is_tuple(2) && retried[0].is_atom() ? retried : tuple(atom("name"), name);
-  ask_own(context, row().is_present(),
+  ask_own(context, table::has(row()),
           {operation, burial(context, timer.callback, timer.bytes, source, timer.notes.retry)},
           next(&TimerFiring::timer_buried));
 }
@@ -87,7 +88,7 @@ void TimerFiring::postpone_timer(ProcessContext& context, const ServerAnswer& ob
   if (!asked && timer.crashes >= kReportedCrash) report_failure(context, obstacle.value, delay);
   const WallMs now = wall_ms(context);
   timer.notes = {timer.notes.retry, now};
-  conclude(context, {row().update(shifted(now, delay), timer.term())});
+  conclude(context, {table::update(row(), shifted(now, delay), timer.term())});
 }
 
 }  // namespace supervisorring

@@ -18,9 +18,9 @@ class TimerFiring final : public HandlerDelivery {
   std::string subject() const override { return "a timer of " + server_text(server_); }
 
   const MessageRow& row() const { return rows_.front(); }
-  Term after_firing(ProcessContext&) const;
+  TableOperation after_firing(ProcessContext&) const;
   void fired(ProcessContext&, const ServerAnswer&);
-  void bury_timer(ProcessContext&, const Term& operation);
+  void bury_timer(ProcessContext&, const TableOperation& operation);
   void timer_buried(ProcessContext&, const ServerAnswer&);
   void postpone_timer(ProcessContext&, const ServerAnswer& obstacle);
 };

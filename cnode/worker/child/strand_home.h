@@ -12,6 +12,7 @@
 #include "otp/node/ring_time.h"
 #include "otp/term/durations.h"
 #include "worker/child/child_events.h"
+#include "worker/server/table_request.h"
 #include "worker/threads/strand_pool.h"
 
 namespace supervisorring {
@@ -47,8 +48,9 @@ struct StrandHome {
   SharedDurations calls = {};
   std::function<Time()> clock = {};                // see NativeRuntime::set_clock()
   std::shared_ptr<const RingTime> ring_time = {};  // It is set like `node`, except in a TestWorker.
-  // A TestWorker takes the operations of supervisorring/durable.h here.
-  std::function<void(const Term& operation)> on_post = {};
+  // A TestWorker takes the operations of durable.h here. A time is that of postpone().
+  using Post = std::variant<TablePost, std::chrono::milliseconds>;
+  std::function<void(const Post&)> on_post = {};
 };
 
 }  // namespace supervisorring

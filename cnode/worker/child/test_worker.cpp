@@ -15,7 +15,7 @@ struct TestWorkerBase::Impl {
   struct Due {
     detail::AnyDuration at;
     RequestId id;
-    Term saved = {};  // the operation that has scheduled a durable timer
+    std::optional<table::Set> saved = {};  // the operation that has scheduled a durable timer
   };
 
   Impl(GenServerFactory factory, const Term& given, const AsServer* as_server = nullptr)
@@ -37,7 +37,7 @@ struct TestWorkerBase::Impl {
       push_urgent(*strand, child_event::Release{record});
       return;
     }
-    home->on_post = [this](const Term& operation) { posted.push_back(operation); };
+    home->on_post = [this](const StrandHome::Post& operation) { posted.push_back(operation); };
     strand = new_strand(false);
   }
   ~Impl() {
@@ -75,10 +75,17 @@ struct TestWorkerBase::Impl {
         if (server && server->perform(which, action)) collect_from_server();
         else perform(action);
       }
-    for (const Term& operation : std::exchange(posted, {}))
+    for (const StrandHome::Post& operation : std::exchange(posted, {}))
       if (!ended || ended->is_atom("normal")) apply(operation);
   }
-  void apply(const Term& operation);
+  template <class... Posts>
+  void apply(const std::variant<Posts...>& any) {
+    std::visit([this](const auto& each) { this->apply(each); }, any);
+  }
+  void apply(std::chrono::milliseconds postponement);
+  void apply(const table::Append& message);
+  void apply(const table::Set& timer);
+  void apply(const table::Clear& timer);
   void collect_from_server();
   bool fire_server_timer(detail::AnyDuration until);
   void fire_saved(Due);
@@ -96,9 +103,9 @@ struct TestWorkerBase::Impl {
   detail::AnyDuration now{};
   const std::chrono::milliseconds began = std::chrono::floor<std::chrono::milliseconds>(
       std::chrono::system_clock::now().time_since_epoch());
-  std::vector<Term> posted;
+  std::vector<StrandHome::Post> posted;
   std::vector<Due> timers;
-  Term firing;  // the operation of the durable timer whose handler runs
+  std::optional<table::Set> firing;  // the operation of the durable timer whose handler runs
   std::int64_t last_call = 0;
   bool calling = false;
   bool is_moving = false;
@@ -113,34 +120,44 @@ struct TestWorkerBase::Impl {
   std::vector<Message> failed;
 };
 
-void TestWorkerBase::Impl::apply(const Term& operation) {
-  if (operation[0].is_atom("postpone")) {
-    if (firing.is_nil()) return;
-    std::erase_if(timers, [&](const Due& due) { return due.saved == firing; });
-    const std::chrono::milliseconds delay(std::max<std::int64_t>(operation[1].to_int64(), 1));
-    return timers.push_back({from_now(delay), RequestId::none, firing});
-  }
-  const Term& lane = operation[1];
-  if (RowQueue(lane).kind() == RowKind::message)
-    return sent.push_back(
-        {lane[1], decode_whole(MessageBody::from(operation[3]).bytes.bytes()).value()});
+void TestWorkerBase::Impl::apply(std::chrono::milliseconds postponement) {
+  if (!firing) return;
+  std::erase_if(timers, [&](const Due& due) { return due.saved == firing; });
+  const auto delay = std::max(postponement, std::chrono::milliseconds(1));
+  timers.push_back({from_now(delay), RequestId::none, firing});
+}
+
+void TestWorkerBase::Impl::apply(const table::Append& message) {
+  const Term bytes = MessageBody::from(message.body).bytes;
+  sent.push_back({message.queue.target(), decode_whole(bytes.bytes()).value()});
+}
+
+void TestWorkerBase::Impl::apply(const table::Set& timer) {
   const auto old = std::ranges::find_if(
-      timers, [&](const Due& due) { return !due.saved.is_nil() && due.saved[1] == lane; });
+      timers, [&](const Due& due) { return due.saved && due.saved->queue == timer.queue; });
   if (old != timers.end()) {
     // An activation leaves a timer its time, as MessageTable::ensure() does.
-    if (is_moving && operation[0].is_atom("set") &&
-        TimerBody::from(operation[3]).every_ms == TimerBody::from(old->saved[3]).every_ms)
-      return void(old->saved = operation);
+    if (is_moving &&
+        TimerBody::from(timer.body).every_ms == TimerBody::from(old->saved->body).every_ms) {
+      old->saved = timer;
+      return;
+    }
     timers.erase(old);
   }
-  if (operation[0].is_atom("clear")) return;
-  const std::chrono::milliseconds at(operation[2].to_int64());
+
+  const std::chrono::milliseconds at = timer.due - WallMs{};
   timers.push_back({from_now(at - began - std::chrono::ceil<std::chrono::milliseconds>(now)),
-                    RequestId::none, operation});
+                    RequestId::none, timer});
+}
+
+void TestWorkerBase::Impl::apply(const table::Clear& timer) {
+  const auto old = std::ranges::find_if(
+      timers, [&](const Due& due) { return due.saved && due.saved->queue == timer.queue; });
+  if (old != timers.end()) timers.erase(old);
 }
 
 void TestWorkerBase::Impl::fire_saved(Due due) {
-  const auto timer = TimerBody::from(due.saved[3]);
+  const auto timer = TimerBody::from(due.saved->body);
   firing = due.saved;
   due.at = from_now(std::chrono::milliseconds(timer.every_ms));
   if (timer.every_ms > 0 && !ended) timers.push_back(std::move(due));
@@ -253,7 +270,7 @@ void TestWorkerBase::advance(detail::AnyDuration time) {
     const Impl::Due due = std::move(*next);
     impl_->timers.erase(next);
     impl_->now = due.at;
-    if (due.saved.is_nil()) impl_->push(child_event::TimerFired{due.id});
+    if (!due.saved) impl_->push(child_event::TimerFired{due.id});
     else impl_->fire_saved(due);
   }
   impl_->now = until;
@@ -267,7 +284,7 @@ void TestWorkerBase::move() {
   if (!frozen) throw std::logic_error("a worker does not move while a handler is suspended");
   if (!*frozen) throw std::length_error(frozen->error());
   const std::shared_ptr<ChildStrand> old = impl_->strand;
-  std::erase_if(impl_->timers, [](const Impl::Due& due) { return due.saved.is_nil(); });
+  std::erase_if(impl_->timers, [](const Impl::Due& due) { return !due.saved; });
   impl_->is_moving = true;
   impl_->strand = impl_->new_strand(true);
   impl_->push_urgent(*impl_->strand, child_event::Release{**frozen});

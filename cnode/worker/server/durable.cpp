@@ -24,11 +24,11 @@ ServerRunner& posting_server(const char* refusal) {
   return *runner;
 }
 
-void post(const Term& operation) {
+void post(const TablePost& operation) {
   if (const auto& in_test = ChildStrand::running().home().on_post) return in_test(operation);
   if (posting_server("tell, schedule and cancel need a running server on demand").post(operation))
     return;
-  const std::string what = operation[1][0].is_atom("timer")
+  const std::string what = std::holds_alternative<table::Set>(operation)
                                ? "timers"
                                : "messages for a target, and less if others have a backlog too";
   throw GenServer::Exit{
@@ -103,8 +103,7 @@ void cancel(const Term& name) { post(MessageTable::cancel(name)); }
 void postpone(detail::AnyDuration delay) {
   const auto checked = in_range(detail::saturated_ms(delay), 0, "delay");
   const ChildStrand& strand = ChildStrand::running();
-  if (strand.home().on_post)
-    strand.home().on_post(tuple(atom("postpone"), integer(checked.count())));
+  if (strand.home().on_post) strand.home().on_post(checked);
   else if (strand.server() == nullptr || !strand.server()->postpone(checked))
     throw std::logic_error("postpone needs the handler of a saved message or timer");
 }

@@ -30,6 +30,10 @@ class RowQueue {
   // Takes {Kind, Key}, and throws BadTerm for anything else.
   explicit RowQueue(Term);
   explicit RowQueue(const ReceiptKey&);
+  static RowQueue of_timer(const Term& name) { return RowQueue(tuple(atom("timer"), name)); }
+  static RowQueue to_target(const Term& target) { return RowQueue(tuple(atom("message"), target)); }
+  static RowQueue of_dead_letters() { return RowQueue(tuple(atom("dead"), Term())); }
+  bool operator==(const RowQueue&) const = default;
 
   RowKind kind() const { return kind_; }
   const Term& term() const { return term_; }
@@ -87,13 +91,6 @@ struct MessageRow {
   Term listed() const { return tuple(integer(number), id.term(), to_term(due), body); }
   store::SideRow encode() const;
   std::string name() const;
-
-  // The guard and the operations that refer to this row.
-  Term is_present() const { return tuple(atom("has"), integer(number), id.term()); }
-  Term erase() const { return tuple(atom("erase"), integer(number), id.term()); }
-  Term update(WallMs next, const Term& next_body) const {
-    return tuple(atom("update"), integer(number), id.term(), to_term(next), next_body);
-  }
 };
 
 // How often, and after which pauses, a message or timer is tried whose handler crashes. The default
@@ -165,11 +162,5 @@ Term with_notes(const Term& body, const RowNotes&);
 
 // Throws BadTerm unless the key, the id and the body are as the row's kind has them.
 void check_row(const MessageRow&);
-
-// {'$messages', Busy} or {'$messages', Guard, Operations, Job}, inside a request with an id.
-inline bool is_from_dispatcher(const Term& call) {
-  return server::has_id(call) &&
-         (call[5].is_tagged("$messages", 2) || call[5].is_tagged("$messages", 4));
-}
 
 }  // namespace supervisorring

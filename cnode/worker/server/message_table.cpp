@@ -48,30 +48,28 @@ bool MessageTable::has_dead_letters() const {
 
 // ---- for handlers ----------------------------------------------------------------------------
 
-Term MessageTable::tell(const Term& target, const Term& message, WallMs now,
-                        const RetryPolicy& retry) {
-  return tuple(atom("append"), tuple(atom("message"), target), to_term(now),
-               MessageBody{binary(external_form(message)), 0, 0, {retry}}.term());
+table::Append MessageTable::tell(const Term& target, const Term& message, WallMs now,
+                                 const RetryPolicy& retry) {
+  return {RowQueue::to_target(target), now,
+          MessageBody{binary(external_form(message)), 0, 0, {retry}}.term()};
 }
 
-Term MessageTable::schedule(const Term& name, const Term& message, WallMs at, std::int64_t every_ms,
-                            const RowNotes& notes) {
-  return tuple(
-      atom("set"), tuple(atom("timer"), name), to_term(at),
-      TimerBody{atom("info"), binary(external_form(message)), at, every_ms, 0, notes}.term());
+table::Set MessageTable::schedule(const Term& name, const Term& message, WallMs at,
+                                  std::int64_t every_ms, const RowNotes& notes) {
+  return {RowQueue::of_timer(name), at,
+          TimerBody{atom("info"), binary(external_form(message)), at, every_ms, 0, notes}.term()};
 }
 
-Term MessageTable::cancel(const Term& name) {
-  return tuple(atom("clear"), tuple(atom("timer"), name));
-}
+table::Clear MessageTable::cancel(const Term& name) { return {RowQueue::of_timer(name)}; }
 
 // A timer that its own handler has replaced or cancelled is not brought back by postpone().
-bool MessageTable::post(const Term& operation) {
+bool MessageTable::post(const TablePost& operation) {
   if (!apply(operation, Limit::always)) return false;
-  if (before_job_)
-    std::erase_if(*before_job_, [&](const auto& each) {
-      return each.second && each.second->row.queue.term() == operation[1];
-    });
+  if (!before_job_) return true;
+
+  const RowQueue queue = std::visit([](const auto& each) { return each.queue; }, operation);
+  std::erase_if(*before_job_,
+                [&](const auto& each) { return each.second && each.second->row.queue == queue; });
   return true;
 }
 
@@ -81,16 +79,21 @@ bool MessageTable::postpone() {
   return true;
 }
 
-void MessageTable::ensure(const Term& operation) {
-  const MessageRow* const old = operation[0].is_atom("set") ? head_of(operation[1]) : nullptr;
-  if (old == nullptr) return void(apply(operation, Limit::never));
-  const auto wanted = TimerBody::from(operation[3]);
+void MessageTable::ensure(const TablePost& operation) {
+  const auto* const set = std::get_if<table::Set>(&operation);
+  const MessageRow* const old = set != nullptr ? head_of(set->queue.term()) : nullptr;
+  if (old == nullptr ||
+      TimerBody::from(old->body).every_ms != TimerBody::from(set->body).every_ms) {
+    apply(operation, Limit::never);
+    return;
+  }
+
+  const auto wanted = TimerBody::from(set->body);
   auto timer = TimerBody::from(old->body);
-  if (timer.every_ms != wanted.every_ms) return void(apply(operation, Limit::never));
   if (timer.bytes == wanted.bytes && timer.notes.retry == wanted.notes.retry) return;
   timer.bytes = wanted.bytes;
   timer.notes.retry = wanted.notes.retry;
-  apply(old->update(old->due, timer.term()), Limit::never);
+  apply(table::update(*old, old->due, timer.term()), Limit::never);
 }
 
 void MessageTable::drop_own() { erase_kinds({RowKind::timer, RowKind::dead}); }
@@ -105,63 +108,75 @@ void MessageTable::erase_kinds(std::initializer_list<RowKind> kinds) {
 // ---- for the dispatcher -------------------------------------------------------------------------
 
 MessageTable::Served MessageTable::serve(const Term& request, WallMs now) {
-  if (request.is_tuple(2)) return {due_queues(request[1], now)};
-  const Term& guard = request[1];
-  if (guard.is_tagged("next", 5)) {
-    const MessageRow* const receipt = head_of(guard[1]);
-    const std::int64_t seen = receipt != nullptr ? ReceiptBody::from(receipt->body).counter : 0;
-    const std::int64_t counter = guard[3].to_int64();
-    if (seen < guard[2].to_int64()) return {atom("early")};
-    const Term body = ReceiptBody{std::max(seen, counter)}.term();
-    if (!apply(tuple(atom("set"), guard[1], guard[4], body), Limit::for_new_rows))
-      return {atom("full")};
-    if (counter <= seen) return {atom("done"), true};
-  } else if (!holds(guard)) {
-    return {atom("stale")};
-  }
-  for (const Term& operation : request[2].elements())
+  if (TableQuery::is_one(request)) return {due_queues(TableQuery::from(request), now).term()};
+  return serve(TableChange::from(request));
+}
+
+MessageTable::Served MessageTable::serve(const TableChange& change) {
+  const auto early_answer =
+      std::visit([this](const auto& each) { return this->check(each); }, change.guard);
+  if (early_answer) return *early_answer;
+
+  for (const TableOperation& operation : change.operations)
     if (!apply(operation, Limit::for_new_rows)) {
       roll_back();
       return {atom("full")};
     }
-  if (guard.is_atom("delivered")) return {atom("done")};
-  if (request[3].is_tuple()) before_job_ = undo_;
-  return {atom("done"), true, request[3]};
+
+  if (std::holds_alternative<table::Delivered>(change.guard)) return {atom("done")};
+  if (change.job && std::holds_alternative<table::RunHandler>(*change.job)) before_job_ = undo_;
+  return {atom("done"), true, change.job};
 }
 
-bool MessageTable::holds(const Term& guard) const {
-  const auto has = [this](const Term& each) { return find(each[1], each[2]) != nullptr; };
-  if (guard.is_list()) return std::ranges::all_of(guard.elements(), has);
-  return guard.is_atom("always") || guard.is_atom("delivered") || has(guard);
+std::optional<MessageTable::Served> MessageTable::check(const table::Has& guard) const {
+  if (find(guard.row) == nullptr) return Served{atom("stale")};
+  return std::nullopt;
 }
 
-Term MessageTable::due_queues(const Term& busy, WallMs now) const {
-  const std::unordered_set<Term> skipped(busy.elements().begin(), busy.elements().end());
-  std::vector<Term> listed;
+std::optional<MessageTable::Served> MessageTable::check(const table::HasAll& guard) const {
+  for (const table::RowRef& row : guard.rows)
+    if (find(row) == nullptr) return Served{atom("stale")};
+  return std::nullopt;
+}
+
+std::optional<MessageTable::Served> MessageTable::check(const table::Next& guard) {
+  const MessageRow* const receipt = head_of(guard.receipt.term());
+  const std::int64_t seen = receipt != nullptr ? ReceiptBody::from(receipt->body).counter : 0;
+  if (seen < guard.previous) return Served{atom("early")};
+
+  // A repeat renews the receipt too, since its sender still has the message.
+  const table::Set renewal{guard.receipt, guard.due,
+                           ReceiptBody{std::max(seen, guard.counter)}.term()};
+  if (!apply(renewal, Limit::for_new_rows)) return Served{atom("full")};
+  if (guard.counter <= seen) return Served{atom("done"), true};
+  return std::nullopt;
+}
+
+TableListing MessageTable::due_queues(const TableQuery& query, WallMs now) const {
+  const std::unordered_set<Term> skipped(query.busy.begin(), query.busy.end());
+  std::vector<DueQueue> listed;
   for (const auto& [due, head] : heads_) {
-    const Term& queue = rows_.at(head).row.queue.term();
-    if (skipped.contains(queue)) continue;
-    if (due > now || listed.size() == kListedQueues)
-      return tuple(Term::list(std::move(listed)), to_term(due));
-    const auto& numbers = queues_.at(queue).numbers;
-    std::vector<Term> rows;
+    const Term& name = rows_.at(head).row.queue.term();
+    if (skipped.contains(name)) continue;
+    if (due > now || listed.size() == kListedQueues) return {std::move(listed), due};
+
+    const auto& numbers = queues_.at(name).numbers;
+    DueQueue& queue = listed.emplace_back(DueQueue{{}, numbers.size()});
     for (const std::int64_t number : numbers) {
-      if (rows.size() == kListedRows) break;
-      rows.push_back(rows_.at(number).row.listed());
+      if (queue.rows.size() == kListedRows) break;
+      queue.rows.push_back(rows_.at(number).row);
     }
-    listed.push_back(
-        tuple(queue, Term::unsigned_integer(numbers.size()), Term::list(std::move(rows))));
   }
-  return tuple(Term::list(std::move(listed)), atom("none"));
+  return {std::move(listed), std::nullopt};
 }
 
 // ---- changes ---------------------------------------------------------------------------------
 
-const MessageRow* MessageTable::find(const Term& number, const Term& id) const {
-  const auto found = rows_.find(number.to_int64());
+const MessageRow* MessageTable::find(const table::RowRef& wanted) const {
+  const auto found = rows_.find(wanted.number);
   if (found == rows_.end()) return nullptr;
   const MessageRow& row = found->second.row;
-  return row.id == RowId::from(id) ? &row : nullptr;
+  return row.id == wanted.id ? &row : nullptr;
 }
 
 const MessageRow* MessageTable::head_of(const Term& queue) const {
@@ -169,25 +184,36 @@ const MessageRow* MessageTable::head_of(const Term& queue) const {
   return found == queues_.end() ? nullptr : &rows_.at(*found->second.numbers.begin()).row;
 }
 
-bool MessageTable::apply(const Term& operation, Limit limit) {
-  if (operation.is_tagged("append", 4) || operation.is_tagged("set", 4)) {
-    const MessageRow* const old = operation[0].is_atom("set") ? head_of(operation[1]) : nullptr;
-    const std::int64_t counter = next_++;
-    return put({RowQueue(operation[1]), old != nullptr ? old->number : counter,
-                RowId{origin_, counter}, WallMs{operation[2].to_int64()}, operation[3]},
-               limit);
-  }
-  if (operation.is_atom("purge")) {
-    erase_kinds({RowKind::timer, RowKind::message, RowKind::dead});
-  } else if (operation.is_tagged("clear", 2)) {
-    while (const MessageRow* const head = head_of(operation[1])) stage(head->number, std::nullopt);
-  } else if (const MessageRow* const row = find(operation[1], operation[2])) {
-    if (!operation.is_tagged("erase", 3))
-      return put({row->queue, row->number, row->id, WallMs{operation[3].to_int64()}, operation[4]},
-                 limit);
-    stage(row->number, std::nullopt);
-  }
+bool MessageTable::apply(const table::Append& append, Limit limit) {
+  const RowId id{origin_, next_++};
+  return put({append.queue, id.counter, id, append.due, append.body}, limit);
+}
+
+bool MessageTable::apply(const table::Set& set, Limit limit) {
+  const MessageRow* const old = head_of(set.queue.term());
+  const RowId id{origin_, next_++};
+  return put({set.queue, old != nullptr ? old->number : id.counter, id, set.due, set.body}, limit);
+}
+
+bool MessageTable::apply(const table::Clear& clear, Limit) {
+  while (const MessageRow* const head = head_of(clear.queue.term()))
+    stage(head->number, std::nullopt);
   return true;
+}
+
+bool MessageTable::apply(table::Purge, Limit) {
+  erase_kinds({RowKind::timer, RowKind::message, RowKind::dead});
+  return true;
+}
+
+bool MessageTable::apply(const table::Erase& erase, Limit) {
+  if (find(erase.row) != nullptr) stage(erase.row.number, std::nullopt);
+  return true;
+}
+
+bool MessageTable::apply(const table::Update& update, Limit limit) {
+  const MessageRow* const row = find(update.row);
+  return row == nullptr || put({row->queue, row->number, row->id, update.due, update.body}, limit);
 }
 
 std::size_t MessageTable::bytes_in(RowKind kind) const {

@@ -3,7 +3,7 @@
 // dispatcher (supervision/timers/dispatcher.h) decides on them.
 // erl/server/supervisorring_message_table.erl is the same table on a BEAM.
 //
-// Changes are staged until commit() or roll_back(). Malformed terms throw BadTerm.
+// Changes are staged until commit() or roll_back(). A malformed row throws BadTerm.
 #pragma once
 
 #include <cstddef>
@@ -16,7 +16,7 @@
 #include <utility>
 
 #include "supervisorring/term.h"
-#include "worker/server/message_rows.h"
+#include "worker/server/table_request.h"
 
 namespace supervisorring {
 
@@ -27,16 +27,17 @@ class MessageTable {
   static bool has_any(std::span<const store::SideRow>);
 
   // Returns the operations for a handler.
-  static Term tell(const Term& target, const Term& message, WallMs now, const RetryPolicy& = {});
-  static Term schedule(const Term& name, const Term& message, WallMs at, std::int64_t every_ms,
-                       const RowNotes& = {});
-  static Term cancel(const Term& name);
+  static table::Append tell(const Term& target, const Term& message, WallMs now,
+                            const RetryPolicy& = {});
+  static table::Set schedule(const Term& name, const Term& message, WallMs at,
+                             std::int64_t every_ms, const RowNotes& = {});
+  static table::Clear cancel(const Term& name);
   // Returns false, and changes nothing, if the backlog is full.
-  bool post(const Term& operation);
+  bool post(const TablePost&);
   // The same for an activation. A timer keeps its time unless its period has changed, since it may
   // be what has woken the server. There is no limit, since only an active server can work off its
   // backlog.
-  void ensure(const Term& operation);
+  void ensure(const TablePost&);
   // Leaves the job of the last request pending. Returns false if that has been committed.
   bool postpone();
   // The server has deleted itself, so its timers and dead letters go.
@@ -45,11 +46,13 @@ class MessageTable {
   struct Served {
     Term reply;
     bool writes = false;  // The reply has to wait for a write, even if no row has changed.
-    Term job = {};        // {cast | info, Bytes} or `delete` to run before the commit, or []
+    std::optional<TableJob> job = {};  // It has to run before the commit.
   };
   // Serves a request of the dispatcher. What it stages without `writes` only erases delivered
   // messages. REQUIRES: nothing is staged.
   Served serve(const Term& request, WallMs now);
+  Served serve(const TableChange&);
+  TableListing due_queues(const TableQuery&, WallMs now) const;
 
   bool is_staged() const { return !undo_.empty(); }
   store::SideRowEdits commit();
@@ -72,15 +75,31 @@ class MessageTable {
   };
   using Undo = std::map<std::int64_t, std::optional<Entry>>;  // by number
 
-  bool holds(const Term& guard) const;
+  // These return nullopt if the change is to be made.
+  static std::optional<Served> check(table::Always) { return std::nullopt; }
+  static std::optional<Served> check(table::Delivered) { return std::nullopt; }
+  std::optional<Served> check(const table::Has&) const;
+  std::optional<Served> check(const table::HasAll&) const;
+  std::optional<Served> check(const table::Next&);
+
+  // These return false if there is no room.
+  bool apply(const table::Append&, Limit);
+  bool apply(const table::Set&, Limit);
+  bool apply(const table::Clear&, Limit);
+  bool apply(table::Purge, Limit);
+  bool apply(const table::Erase&, Limit);
+  bool apply(const table::Update&, Limit);
+  template <class... Operations>
+  bool apply(const std::variant<Operations...>& any, Limit limit) {
+    return std::visit([this, limit](const auto& each) { return this->apply(each, limit); }, any);
+  }
+
   void erase_kinds(std::initializer_list<RowKind>);
   std::size_t bytes_in(RowKind) const;
   std::size_t bytes_in(const Term& queue) const;
   bool has_room(const RowQueue&, std::size_t added, std::size_t removed) const;
-  Term due_queues(const Term& busy, WallMs now) const;
-  const MessageRow* find(const Term& number, const Term& id) const;
+  const MessageRow* find(const table::RowRef&) const;
   const MessageRow* head_of(const Term& queue) const;
-  bool apply(const Term& operation, Limit);
   bool put(const MessageRow&, Limit);
   void stage(std::int64_t number, std::optional<Entry>);
   std::optional<Entry> replace(std::int64_t number, std::optional<Entry>);

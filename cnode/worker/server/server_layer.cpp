@@ -222,7 +222,7 @@ void ServerLayer::close_posts() {
   activation_awaits_step_ = false;
 }
 
-bool ServerLayer::post(const Term& operation) {
+bool ServerLayer::post(const TablePost& operation) {
   if (posts_ == Posts::held) {
     job_.activation_posts.push_back(operation);
     return true;
@@ -243,11 +243,12 @@ bool ServerLayer::postpone(std::chrono::milliseconds delay) {
 // A suspended setup() is still part of the activation.
 void ServerLayer::hold_posts() {
   if (posts_ != Posts::held) return;
-  for (Term& each : std::exchange(job_.activation_posts, {})) {
-    if (stored_ == Stored::nothing && !each[0].is_atom("clear")) {
-      const auto left = std::max(WallMs{each[2].to_int64()} - wall_time(strand_), {});
-      const bool is_timer = each[0].is_atom("set");
-      report_.emplace_back(server_report::PostHeld{is_timer ? std::optional(left) : std::nullopt});
+  for (TablePost& each : std::exchange(job_.activation_posts, {})) {
+    if (stored_ == Stored::nothing && !std::holds_alternative<table::Clear>(each)) {
+      server_report::PostHeld post;
+      if (const auto* const timer = std::get_if<table::Set>(&each))
+        post.due_in = std::max(timer->due - wall_time(strand_), {});
+      report_.emplace_back(post);
     }
     held_.push_back(std::move(each));
   }
@@ -255,7 +256,7 @@ void ServerLayer::hold_posts() {
 }
 
 void ServerLayer::stage_held() {
-  for (const Term& operation : std::exchange(held_, {})) messages().ensure(operation);
+  for (const TablePost& operation : std::exchange(held_, {})) messages().ensure(operation);
 }
 
 void ServerLayer::report_held() {
@@ -278,7 +279,7 @@ void ServerLayer::report_edits() {
 std::optional<ServerLayer::DueMessage> ServerLayer::serve_dispatcher(const Term& request) {
   report_held();
   const auto [reply, writes, job] = messages().serve(request, wall_time(strand_));
-  if (job.is_nil()) {
+  if (!job) {
     if (writes) {
       report_edits();
       // That write may be the first one, for which the activation's posts have waited.
@@ -294,11 +295,12 @@ std::optional<ServerLayer::DueMessage> ServerLayer::serve_dispatcher(const Term&
   job_.is_delivery = true;
   job_.key.reset();
   job_.replies.emplace_back(job_.from, reply);
-  if (job.is_atom("delete")) {
+  const auto* const run = std::get_if<table::RunHandler>(&*job);
+  if (run == nullptr) {
     delete_itself();
     return {};
   }
-  return DueMessage{job[0].is_atom("cast"), decode_whole(job[1].bytes()).value()};
+  return DueMessage{run->callback.is_atom("cast"), decode_whole(run->bytes.bytes()).value()};
 }
 
 // ---- the application's rows ------------------------------------------------------------------

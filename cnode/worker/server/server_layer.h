@@ -39,7 +39,7 @@ using InitialRows = std::map<Bytes, Term>;
 class ServerLayer {
  public:
   // The posts and effects are those of the first object's init().
-  ServerLayer(ChildStrand& strand, std::vector<Term> posts, std::list<AfterSave> effects)
+  ServerLayer(ChildStrand& strand, std::vector<TablePost> posts, std::list<AfterSave> effects)
       : strand_(strand) {
     job_.effects = std::move(effects);
     job_.activation_posts = std::move(posts);
@@ -109,7 +109,7 @@ class ServerLayer {
   }
   bool may_post() const { return posts_ != Posts::refused; }
   // Takes an operation for the next step. Returns false if the backlog is full.
-  bool post(const Term& operation);
+  bool post(const TablePost& operation);
   // The message or timer whose handler runs comes again. Returns false if there is none.
   bool postpone(std::chrono::milliseconds);
   // Tells whether a fault of the running callback is to be blamed on its message alone. A server
@@ -162,7 +162,7 @@ class ServerLayer {
     WallMs keep{}, inner_calls_kept_until{};
     std::unordered_map<Term, std::int64_t> inner_calls;  // how many, by target
     std::vector<std::pair<Term, Term>> replies;
-    std::vector<Term> activation_posts;
+    std::vector<TablePost> activation_posts;
     std::list<AfterSave> effects;
     bool must_save = false, deletes = false, stops = false;
     bool is_delivery = false, has_no_handler = false;
@@ -202,7 +202,7 @@ class ServerLayer {
   std::size_t own_row_bytes_ = 0;
   std::shared_ptr<StagedRows> staged_rows_;  // It is null unless the job has changed rows.
   // What the activation has posted waits for the first step at which the server has a saved state.
-  std::vector<Term> held_;
+  std::vector<TablePost> held_;
   std::unique_ptr<MessageTable> messages_;  // null until it is needed
 };
 

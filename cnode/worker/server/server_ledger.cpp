@@ -66,9 +66,7 @@ Admission ServerLedger::admit(const Term& from, const Term& request, WallMs now)
 // A delivery needs no entry, since its receipt recognizes a repeat.
 ServerLedger::Ack ServerLedger::ack_of(const Term& request) {
   if (request[4].is_proper_list()) return Ack::later;
-  const bool is_delivery =
-      request[5].is_tagged("$messages", 4) && request[5][1].is_tagged("next", 5);
-  return is_delivery ? Ack::never : Ack::at_once;
+  return TableChange::is_delivery(request[5]) ? Ack::never : Ack::at_once;
 }
 
 Admission ServerLedger::open(const Term& from, Call call, WallMs now) {

@@ -164,7 +164,7 @@ void ServerRunner::note_handler(bool only_reads, bool is_coroutine) {
   else layer_->may_change();
 }
 
-bool ServerRunner::post(const Term& operation) {
+bool ServerRunner::post(const TablePost& operation) {
   if (layer_) return layer_->post(operation);
   first_init_->posts.push_back(operation);
   return true;

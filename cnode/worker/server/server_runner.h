@@ -65,7 +65,7 @@ class ServerRunner final : public ChildRunner {
   void note_handler(bool only_reads, bool is_coroutine);
   bool may_post() const { return layer_ ? layer_->may_post() : first_init_ != nullptr; }
   // Returns false if the backlog is full. REQUIRES of all four: may_post()
-  bool post(const Term& operation);
+  bool post(const TablePost& operation);
   void after_save(std::function<void()> effect);
   // Without a value, the row is deleted.
   void change_row(Bytes name, const std::optional<Term>& value);
@@ -75,7 +75,7 @@ class ServerRunner final : public ChildRunner {
  private:
   // The first init() leaves these for the layer.
   struct FirstInit {
-    std::vector<Term> posts;
+    std::vector<TablePost> posts;
     std::list<AfterSave> effects;
   };
 

@@ -11,9 +11,9 @@ namespace supervisorring {
 namespace {
 
 // Nobody waits for the reply, so the ledger need not admit the call.
-void ask_as_dispatcher(ChildStrand& strand, const MessageRow& row, const Term& operation,
-                       const Term& job) {
-  const Term request = tuple(atom("$messages"), row.is_present(), list({operation}), job);
+void ask_as_dispatcher(ChildStrand& strand, const MessageRow& row, const TableOperation& operation,
+                       const std::optional<TableJob>& job = {}) {
+  const Term request = TableChange{table::has(row), {operation}, job}.term();
   const Term id = row.id.term();
   const Term call = tuple(atom("$request"), id, integer(0), integer(0), atom("false"), request);
   strand.push(child_event::Message{tuple(atom("$gen_call"), tuple(atom("dispatcher"), id), call)});
@@ -108,7 +108,7 @@ void TestServer::postpone(ChildStrand& strand, const Term& row_id, std::int64_t 
   for (const Rows* const rows : {&timers_, &fired_})
     for (const auto& [name, row] : *rows)
       if (row.id.term() == row_id)
-        ask_as_dispatcher(strand, row, row.update(due, row.body), Term());
+        ask_as_dispatcher(strand, row, table::update(row, due, row.body));
 }
 
 void TestServer::store(ChildStrand& strand, const ServerLedger::Write& write) {
@@ -131,7 +131,7 @@ void TestServer::store(ChildStrand& strand, const ServerLedger::Write& write) {
       const MessageRow row = MessageRow::decode(side_row);
       told_.push_back(
           {row.queue.target(), decode_whole(MessageBody::from(row.body).bytes.bytes()).value()});
-      ask_as_dispatcher(strand, row, row.erase(), Term());
+      ask_as_dispatcher(strand, row, table::erase(row));
     }
   }
   ledger_.written(StoreResult::ok());
@@ -149,8 +149,10 @@ void TestServer::fire_next_timer(ChildStrand& strand, WallMs now) {
   const MessageRow& row = fired_.insert(timers_.extract(first_timer())).position->second;
   TimerBody body = TimerBody::from(row.body);
   body.at = WallMs{static_cast<std::int64_t>(now) + body.every_ms};
-  ask_as_dispatcher(strand, row, body.every_ms > 0 ? row.update(body.at, body.term()) : row.erase(),
-                    tuple(body.callback, body.bytes));
+  const table::RunHandler job{body.callback, body.bytes};
+  if (body.every_ms > 0)
+    ask_as_dispatcher(strand, row, table::update(row, body.at, body.term()), job);
+  else ask_as_dispatcher(strand, row, table::erase(row), job);
 }
 
 std::vector<ServerLedger::Reply> TestServer::take_replies() {

@@ -1,0 +1,133 @@
+// The requests to a server's message table (message_table.h), and its listing.
+// docs/internals/messages.md has their terms and their meaning. Each from() throws BadTerm.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "worker/server/message_rows.h"
+
+namespace supervisorring {
+namespace table {
+
+// The id tells a row from a later one with the same number.
+struct RowRef {
+  std::int64_t number = 0;
+  RowId id;
+};
+
+// ---- operations ----
+
+struct Append {
+  RowQueue queue;
+  WallMs due{};
+  Term body;
+};
+// It replaces the queue's first row, if there is one.
+struct Set {
+  RowQueue queue;
+  WallMs due{};
+  Term body;
+  bool operator==(const Set&) const = default;
+};
+struct Clear {
+  RowQueue queue;
+};
+// It erases all but the receipts.
+struct Purge {};
+struct Erase {
+  RowRef row;
+};
+struct Update {
+  RowRef row;
+  WallMs due{};
+  Term body;
+};
+
+// ---- guards ----
+
+struct Always {};
+// It always holds, and the reply waits for no write.
+struct Delivered {};
+struct Has {
+  RowRef row;
+};
+struct HasAll {
+  std::vector<RowRef> rows;
+};
+// The receipt has reached `previous`, but not `counter`. It is then kept until `due`.
+struct Next {
+  RowQueue receipt;
+  std::int64_t previous = 0, counter = 0;
+  WallMs due{};
+};
+
+// ---- jobs ----
+
+struct RunHandler {
+  Term callback, bytes;  // as in a TimerBody
+};
+struct DeleteServer {};
+
+inline RowRef ref(const MessageRow& row) { return {row.number, row.id}; }
+inline Has has(const MessageRow& row) { return {ref(row)}; }
+inline Erase erase(const MessageRow& row) { return {ref(row)}; }
+inline Update update(const MessageRow& row, WallMs due, Term body) {
+  return {ref(row), due, std::move(body)};
+}
+
+}  // namespace table
+
+using TableOperation = std::variant<table::Append, table::Set, table::Clear, table::Purge,
+                                    table::Erase, table::Update>;
+using TableGuard =
+    std::variant<table::Always, table::Delivered, table::Has, table::HasAll, table::Next>;
+using TableJob = std::variant<table::RunHandler, table::DeleteServer>;
+// A handler's own operations: a message, a timer, and its cancellation.
+using TablePost = std::variant<table::Append, table::Set, table::Clear>;
+
+// Applies the operations if the guard holds, together with the job.
+struct TableChange {
+  TableGuard guard;
+  std::vector<TableOperation> operations = {};
+  std::optional<TableJob> job = {};
+
+  // These two look only at the outside of the term. A delivery has the guard `Next`.
+  static bool is_one(const Term&);
+  static bool is_delivery(const Term&);
+  static TableChange from(const Term&);
+  Term term() const;
+};
+
+// Asks for the due queues, except for those that the dispatcher is busy with.
+struct TableQuery {
+  std::vector<Term> busy;
+
+  static bool is_one(const Term&);
+  static TableQuery from(const Term&);
+  Term term() const;
+};
+
+struct DueQueue {
+  std::vector<MessageRow> rows;  // the first ones, and at least one
+  std::size_t length = 0;
+};
+
+// The answer to a TableQuery.
+struct TableListing {
+  std::vector<DueQueue> queues;
+  std::optional<WallMs> next_due;
+
+  static TableListing from(const Term&);
+  Term term() const;
+};
+
+inline bool is_from_dispatcher(const Term& call) {
+  return server::has_id(call) && (TableQuery::is_one(call[5]) || TableChange::is_one(call[5]));
+}
+
+}  // namespace supervisorring

@@ -73,7 +73,8 @@ class BeamServer : public BeamChild {
   void handle(ProcessContext& context, const Term& first) override {
     for (std::optional<Term> next = first; next; next = stop_reason_ ? std::nullopt : receive()) {
       const Term& message = *next;
-      if (message.is_tagged("$gen_call", 3)) serve(context, message[1], message[2]);
+      if (message.is_tagged("$gen_call", 3))
+        serve(context, message[1], ServerCall::from(message[2]));
       else if (message.is_tagged("$forget", 2)) ledger_.forget(message[1]);
       else if (message.is_tagged("erasures", 2)) ledger_.save_erasures(message[1].to_int64());
       else if (message.is_atom("idle")) await_idleness(context);
@@ -86,12 +87,12 @@ class BeamServer : public BeamChild {
 
   Snapshot snapshot() const { return Snapshot::of(integer(1), state_.save()); }
 
-  void serve(ProcessContext& context, const Term& from, const Term& call) {
-    if (call.is_atom("$last_use")) return context.reply(from, atom("busy"));
-    if (!is_from_dispatcher(call)) used_at_ = context.time().now;
+  void serve(ProcessContext& context, const Term& from, const ServerCall& call) {
+    const Term& request = call.request;
+    if (request.is_atom("$last_use")) return context.reply(from, atom("busy"));
+    if (!call.is_from_dispatcher()) used_at_ = context.time().now;
     if (ledger_.admit(from, call, wall(context)) != Admission::fresh) return;
-    if (is_from_dispatcher(call)) return serve_dispatcher(context, from, call[5]);
-    const Term& request = server::has_id(call) ? call[5] : call;
+    if (call.is_from_dispatcher()) return serve_dispatcher(context, from, request);
     const Term reply = state_.handle(request);
     ledger_.step(
         from, CounterState::is_increment(request) ? std::optional(snapshot()) : std::nullopt, {});

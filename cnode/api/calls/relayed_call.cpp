@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "worker/server/call_format.h"
 #include "worker/server/wall_time.h"
 
 namespace supervisorring {
@@ -30,8 +31,8 @@ struct RelayArguments {
 Term unsent_outcome(const Term& way) { return tuple(atom("unsent"), way); }
 
 bool is_past_deadline(const Term& message, WallMs now) {
-  const Term call = server::unwrap(message).call;
-  return server::has_id(call) && server::deadline_of(call) < now;
+  const auto call = ServerCall::from(message);
+  return call.id && call.id->deadline() < now;
 }
 
 void activate_and_call(ProcessContext& context, const RelayArguments& relayed,

@@ -10,10 +10,10 @@
 namespace supervisorring {
 namespace {
 
-class ServerCall final : public RetriedCall {
+class RoutedServerCall final : public RetriedCall {
  public:
-  ServerCall(const Supervisors& supervisors, OwnerResolver& resolver, std::vector<Term> arguments,
-             const CallSettings& settings, RpcDone done)
+  RoutedServerCall(const Supervisors& supervisors, OwnerResolver& resolver,
+                   std::vector<Term> arguments, const CallSettings& settings, RpcDone done)
       : RetriedCall(std::move(arguments), std::min(settings.timeout, server::kLongestTimeout),
                     kFirstPause, std::move(done)),
         supervisors_(supervisors),
@@ -107,8 +107,8 @@ class ServerCall final : public RetriedCall {
 std::unique_ptr<Process> make_server_call(const Supervisors& supervisors, OwnerResolver& resolver,
                                           std::vector<Term> arguments, const CallSettings& settings,
                                           RpcDone done) {
-  return std::make_unique<ServerCall>(supervisors, resolver, std::move(arguments), settings,
-                                      std::move(done));
+  return std::make_unique<RoutedServerCall>(supervisors, resolver, std::move(arguments), settings,
+                                            std::move(done));
 }
 
 }  // namespace supervisorring

@@ -7,6 +7,7 @@
 
 #include "otp/term/extent.h"
 #include "supervisorring/any_duration.h"
+#include "worker/server/call_format.h"
 #include "worker/server/wall_time.h"
 
 namespace supervisorring {
@@ -117,9 +118,9 @@ std::optional<Term> ServerRequest::refusal(const Term& supervisor, const Term& i
 
 Term ServerRequest::next_message() {
   const bool is_repeat = ++sent_ > 1;
-  return server::wrap(
-      blocked_, tuple(atom("$request"), key_, to_term(expires_), to_term(std::max(expires_, keep_)),
-                      Term::boolean(is_repeat || must_save_), request_));
+  const ServerCall::Id id{key_, expires_, std::max(expires_, keep_), is_repeat || must_save_};
+  return ServerCall{request_, id, blocked_.is_nil() ? std::nullopt : std::optional(blocked_)}
+      .term();
 }
 
 // A refused request may expire later, unless an earlier attempt may have run and been pruned.

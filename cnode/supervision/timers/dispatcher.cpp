@@ -197,8 +197,9 @@ void Dispatcher::follow_placements(ProcessContext& context) {
   scanner_.rewind();
   std::vector<WakeupPtr> outdated;
   for (const auto& [server, wakeup] : wakeups_) {
-    const auto current = placements_.find(server[0]);
-    if (current == placements_.end() || current->second != before[server[0]])
+    const Term supervisor = key_of_server(server).supervisor;
+    const auto current = placements_.find(supervisor);
+    if (current == placements_.end() || current->second != before[supervisor])
       outdated.push_back(wakeup);
   }
   for (const WakeupPtr& wakeup : outdated) end_wakeup(context, wakeup, Retry::yes);
@@ -317,7 +318,7 @@ void Dispatcher::wake_at(ProcessContext& context, Duration delay) {
 // ---- wakeups ---------------------------------------------------------------------------------
 
 void Dispatcher::begin_wakeup(ProcessContext& context, const Term& server, WallMs confirmed) {
-  if (access_.supervisor(server[0]) == nullptr) return;
+  if (access_.supervisor(key_of_server(server).supervisor) == nullptr) return;
   const auto wakeup = std::make_shared<Wakeup>(
       Wakeup{server, context.time().now + kActivationCountsFor, confirmed});
   wakeups_[server] = wakeup;

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "worker/server/call_format.h"
 #include "worker/server/wall_time.h"
 
 namespace supervisorring {
@@ -35,8 +36,8 @@ ServerAnswer read_served(const CallResult& result) {
 void call_table(ProcessContext& context, const Term& pid, const Term& request, WallMs as_of,
                 ServerAccess::Then then) {
   const Term key = context.make_ref();
-  const Term expires = to_term(as_of + ServerAccess::kRequestLife);
-  context.call(pid, tuple(atom("$request"), key, expires, expires, atom("false"), request),
+  const WallMs expires = as_of + ServerAccess::kRequestLife;
+  context.call(pid, ServerCall{request, ServerCall::Id{key, expires, expires}}.term(),
                {kDeliveryTimeout},
                [key, then = std::move(then)](ProcessContext& own, const CallResult& result) {
                  if (result.value.is_tagged("$served", 3) && result.value[1].is_pid())
@@ -79,8 +80,9 @@ Disclosure ServerAccess::disclosure(const Term& name) const {
 }
 
 bool ServerAccess::owns(ProcessContext& context, const Term& server) const {
-  SupervisorState* const sup = supervisor(server[0]);
-  return sup != nullptr && resolver_.owner_of(*sup, server[1]).node == context.node_name();
+  const auto [name, id] = key_of_server(server);
+  SupervisorState* const sup = supervisor(name);
+  return sup != nullptr && resolver_.owner_of(*sup, id).node == context.node_name();
 }
 
 void ServerAccess::activate(ProcessContext& context, const Term& server, const Then& then) {
@@ -98,13 +100,14 @@ void ServerAccess::activate_on(ProcessContext& context, const Term& node, const 
   const auto activated = [=, this](ProcessContext& own, const CallResult& result) {
     const Term& value = result.value;
     if (!result.ok) return then(own, {unavailable, value, was_alive && is_sudden_death(value)});
-    if (value.is_tagged("failed", 2)) return then(own, {failed, value[1]});
-    if (!value.is_tagged("ok", 2) || !value[1].is_pid()) return then(own, {unavailable, value});
-    recent_.add(server, value[1], own.time().now);
-    then(own, {replied, value[1]});
+    if (const Term* const reason = server::failure_in(value)) return then(own, {failed, *reason});
+    const Term* const pid = server::reply_in(value);
+    if (pid == nullptr || !pid->is_pid()) return then(own, {unavailable, value});
+    recent_.add(server, *pid, own.time().now);
+    then(own, {replied, *pid});
   };
-  context.call(tuple(server[0], node), tuple(atom("activate"), server[1]), {kActivationTimeout},
-               activated);
+  const auto [name, id] = key_of_server(server);
+  context.call(tuple(name, node), tuple(atom("activate"), id), {kActivationTimeout}, activated);
 }
 
 void ServerAccess::find_owner(ProcessContext& context, const Term& server, const Then& then) const {
@@ -112,13 +115,15 @@ void ServerAccess::find_owner(ProcessContext& context, const Term& server, const
   const auto at_owner = [then](ProcessContext& own, const CallResult& owner) {
     then(own, {owner.ok && owner.value.is_atom() ? replied : unavailable, owner.value});
   };
-  if (SupervisorState* const sup = supervisors_.find(server[0]); sup != nullptr && sup->runs()) {
-    const auto owner = resolver_.owner_of(*sup, server[1]);
+
+  const auto [name, id] = key_of_server(server);
+  if (SupervisorState* const sup = supervisors_.find(name); sup != nullptr && sup->runs()) {
+    const auto owner = resolver_.owner_of(*sup, id);
     return at_owner(context, {owner.node.has_value(), owner.node.value_or(owner.why)});
   }
   for (const auto& [node, peer] : peers_.connected)
-    if (peer.hello && peer.hello->runs(server[0]) && peers_.ring.is_up(node))
-      return context.erpc(node, atom("supervisorring"), atom("find"), {server[0], server[1]},
+    if (peer.hello && peer.hello->runs(name) && peers_.ring.is_up(node))
+      return context.erpc(node, atom("supervisorring"), atom("find"), {name, id},
                           kActivationTimeout, at_owner);
   then(context, {failed, binary("no member runs that supervisor")});
 }

@@ -219,7 +219,7 @@ void NativeChild::forward(ProcessContext& context, const Term& message) {
                answer(in, may_have_run ? CallResult{false, atom("shutdown")} : result);
              });
   };
-  const bool is_repeatable = server() != nullptr && server::has_id(message[2]);
+  const bool is_repeatable = server() != nullptr && !ServerCall::from(message[2]).is_plain();
   context.call(rare_->new_pid, message[2], {is_repeatable ? kDeferredGrace : kForwardLimit},
                called);
 }

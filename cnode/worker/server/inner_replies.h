@@ -30,7 +30,16 @@ class InnerReplies {
   std::vector<Ack> take_acks() { return std::exchange(acks_, {}); }
 
  private:
-  std::unordered_map<Term, std::vector<Term>> receipts_;  // by outer key
+  struct Receipt {
+    Term holder, key, keep_until;
+    bool was_sent_once = false;
+
+    static Receipt from(const Term& term) {
+      return {term[0], term[1], term[2], term[3].is_atom("true")};
+    }
+  };
+
+  std::unordered_map<Term, std::vector<Receipt>> receipts_;  // by outer key
   std::vector<Ack> acks_;
 };
 

@@ -42,10 +42,10 @@ BytesView stored_digests(const RequestTable& table) {
 
 }  // namespace
 
-Bytes digest_of(const Term& call) {
+Bytes digest_of(const Term& key, const Term& request) {
   Bytes digest;
-  if (!call[1].is_tagged("key", 2)) return digest;
-  for (const Term& part : {call[1], call[5]}) {
+  if (idempotency_key(key) == nullptr) return digest;
+  for (const Term& part : {key, request}) {
     const std::uint64_t hash = murmur_hash(external_form(part));
     for (std::size_t byte = 0; byte < kHashBytes; ++byte)
       digest.push_back(static_cast<char>(hash >> (8 * byte)));

@@ -10,8 +10,8 @@
 
 namespace supervisorring::server {
 
-// It is empty unless the call has an idempotency key. REQUIRES: has_id(call).
-Bytes digest_of(const Term& call);
+// It is empty unless the key is an idempotency key.
+Bytes digest_of(const Term& key, const Term& request);
 void add_digest(const Bytes& digest, WallMs until, RequestTable&);
 bool has_other_digest(const Bytes& digest, const RequestTable&);
 

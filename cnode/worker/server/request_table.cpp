@@ -52,7 +52,7 @@ struct ReplyRow {
 // An idempotency key may be, and with it the keys of its inner calls.
 bool may_be_reused(const Term& key) {
   const Term* outermost = &key;
-  while (server::is_inner(*outermost)) outermost = &(*outermost)[1];
+  while (server::is_inner(*outermost)) outermost = &server::outer_key(*outermost);
   return !outermost->is_reference();
 }
 

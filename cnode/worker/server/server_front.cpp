@@ -27,6 +27,14 @@ bool has_many_side_rows(std::span<const store::SideRow> rows) {
   return bytes >= kManyBytes;
 }
 
+// A caller without an alias waits for the monitor that its tag names.
+void fail_plain_call(ProcessContext& context, const Term& from, const Term& reason) {
+  const Term &caller = from[0], &tag = from[1];
+  if (tag.is_reference())
+    context.send(caller, tuple(atom("DOWN"), tag, atom("process"), context.self(), reason));
+  else context.fail_call(from, reason);
+}
+
 }  // namespace
 
 ServerFront::ServerFront(ProcessContext& context, NativeChild& child, ServerOptions options)
@@ -74,24 +82,31 @@ void ServerFront::log_dropped_casts(ProcessContext& context, std::int64_t held) 
 // ---- messages --------------------------------------------------------------------------------
 
 bool ServerFront::handle_at_once(ProcessContext& context, const Term& message) {
+  if (message.is_tagged("$gen_call", 3)) return answer_at_once(context, message[1], message[2]);
   if (message.is_tagged("$server_reminder", 2)) {
     if (child_.phase_ != NativeChild::Phase::forwarding) reminded(context, message[1]);
-  } else if (message.is_tagged("$gen_call", 3) && message[2].is_atom("$last_use")) {
-    // The supervisor waits for a busy handler, but not for terminate().
-    if (is_terminating_) {
-      context.reply(message[1], atom("terminating"));
-      return true;
-    }
+    return true;
+  }
+
+  if (!message.is_tagged("EXIT", 3) || worker_traps_exits_) return false;
+  const Term &sender = message[1], &reason = message[2];
+  if (sender == child_.parent_) return false;
+  if (!reason.is_atom("normal")) child_.strand_->push_urgent(child_event::Crash{reason});
+  return true;
+}
+
+bool ServerFront::answer_at_once(ProcessContext& context, const Term& from, const Term& request) {
+  if (request.is_atom("$last_use")) {
     const Term last_use = integer(in_microseconds(used_at_.time_since_epoch()));
-    context.reply(message[1], idle_for(context) ? last_use : atom("busy"));
-  } else if (message.is_tagged("$gen_call", 3) && message[2].is_atom("$owes_replies")) {
+    // The supervisor waits for a busy handler, but not for terminate().
+    if (is_terminating_) context.reply(from, atom("terminating"));
+    else context.reply(from, idle_for(context) ? last_use : atom("busy"));
+  } else if (request.is_atom("$owes_replies")) {
     ledger_.sweep(wall_now(context));
-    context.reply(message[1], Term::boolean(ledger_.has_deferred()));
-  } else if (message.is_tagged("$gen_call", 3) && message[2].is_atom("$await_replies")) {
-    waiting_handoff_ = message[1];
+    context.reply(from, Term::boolean(ledger_.has_deferred()));
+  } else if (request.is_atom("$await_replies")) {
+    waiting_handoff_ = from;
     release_handoff(context);
-  } else if (message.is_tagged("EXIT", 3) && message[1] != child_.parent_ && !worker_traps_exits_) {
-    if (!message[2].is_atom("normal")) child_.strand_->push_urgent(child_event::Crash{message[2]});
   } else {
     return false;
   }
@@ -109,41 +124,44 @@ bool ServerFront::take(ProcessContext& context, const Term& message) {
     return true;
   }
   const bool is_call = message.is_tagged("$gen_call", 3) && message[1].is_tuple(2);
-  if (is_call ? !is_from_dispatcher(message[2]) : message.is_tagged("$gen_cast", 2))
+  if (message.is_tagged("$gen_cast", 2)) {
     used_at_ = context.time().now;
-  if (message.is_tagged("$gen_cast", 2) && !message[1].is_atom("$passivate")) ++open_casts_;
+    if (!message[1].is_atom("$passivate")) ++open_casts_;
+  }
   if (is_call) admit(context, message);
   else if (!load_ && child_.strand_->mailbox().length() > 0) load_report(context);
   return is_call;
 }
 
 // Only a call that has to wait gets a deadline. A handoff waits for each call until its reply.
-void ServerFront::admit(ProcessContext& context, const Term& call) {
-  const Term& from = call[1];
-  const Term request = server::unwrap(call[2]).call;
+void ServerFront::admit(ProcessContext& context, const Term& message) {
+  const Term& from = message[1];
+  const auto call = ServerCall::from(message[2]);
+  const bool is_of_application = !call.is_from_dispatcher();
+  if (is_of_application) used_at_ = context.time().now;
+
   const WallMs now = wall_now(context);
-  const Admission admission = ledger_.admit(from, request, now);
+  const Admission admission = ledger_.admit(from, call, now);
   if (admission != Admission::refusal) child_.perform(context, child_action::Defer{from});
-  if (admission == Admission::retry) warn_of_retry(context, request);
+  if (admission == Admission::retry) warn_of_retry(context, call);
   if (admission != Admission::fresh) {
     if (admission == Admission::retry) count(context, "retry", &Load::retries);
     else count(context, "refusal", &Load::refusals);
     return advance(context);
   }
   // Its caller repeats it, and then waits at the gate for the handoff.
-  if (context.time().now < turns_back_until_ && server::has_id(request) &&
-      !is_from_dispatcher(request)) {
+  if (context.time().now < turns_back_until_ && call.id && is_of_application) {
     ledger_.answer(from, atom("late"));
     return advance(context);
   }
   WallMs deadline{};
-  if (server::has_id(request) && child_.strand_->is_busy()) {
+  if (call.id && child_.strand_->is_busy()) {
     load_report(context);
-    const WallMs given = server::deadline_of(request);
+    const WallMs given = call.id->deadline();
     // The reply may have to wait for the open write, and then for its own.
     if (given + server::kTrustedLateness > now) deadline = given + -2 * write_time_;
   }
-  if (Term message = call; child_.strand_->offer(message, deadline)) return;
+  if (Term queued = message; child_.strand_->offer(queued, deadline)) return;
   ledger_.answer(from, server::failed(tuple(atom("mailbox_full"), context.self())));
   advance(context);
 }
@@ -227,14 +245,17 @@ void ServerFront::warn(ProcessContext& context, const std::string& text) {
   context.log(LogLevel::warning, server_name(child_.strand_->child()) + " " + text);
 }
 
-void ServerFront::warn_of_retry(ProcessContext& context, const Term& request) {
-  if (ledger_.reuses_key(request))
-    warn(context, "got the idempotency key " + to_text(request[1][1], 200) +
+void ServerFront::warn_of_retry(ProcessContext& context, const ServerCall& call) {
+  const Term* const key = server::idempotency_key(call.id->key);
+  if (key == nullptr) return;
+
+  if (ledger_.reuses_key(call))
+    warn(context, "got the idempotency key " + to_text(*key, 200) +
                       " with another request than before, and has replied as to the first. Give "
                       "each request a key of its own.");
-  else if (ledger_.has_failed_before(request) &&
+  else if (ledger_.has_failed_before(call) &&
            server::claim_hint(server::Hint::saved_failure, child_.strand_->worker().module))
-    warn(context, "does not run the call with the idempotency key " + to_text(request[1][1], 200) +
+    warn(context, "does not run the call with the idempotency key " + to_text(*key, 200) +
                       " again, since it has failed after calling another server or saving a "
                       "change. That failure is its result, and a new attempt needs a new key.");
 }
@@ -303,13 +324,10 @@ void ServerFront::send_replies(ProcessContext& context) {
   for (const ServerLedger::Reply& reply : ledger_.take_replies()) {
     const Term& from = reply.from;
     if (reply.key) context.reply(from, ledger_.served(reply, context.self(), wall_ms(context)));
-    else if (reply.result.is_tagged("ok", 2)) context.reply(from, reply.result[1]);
-    else if (!reply.result.is_tuple(2)) continue;
-    // A caller without an alias waits for the monitor that its tag names.
-    else if (from[1].is_reference())
-      context.send(from[0],
-                   tuple(atom("DOWN"), from[1], atom("process"), context.self(), reply.result[1]));
-    else context.fail_call(from, reply.result[1]);
+    else if (const Term* const value = server::reply_in(reply.result)) context.reply(from, *value);
+    else if (const Term* const why = server::failure_in(reply.result))
+      fail_plain_call(context, from, *why);
+    else continue;
     child_.rare().deferred.erase(from);
   }
 }

@@ -49,12 +49,13 @@ class ServerFront {
 
   // Returns the time for the ledger, and tells it how far that is in doubt.
   WallMs wall_now(ProcessContext&);
-  void admit(ProcessContext&, const Term& call);
+  bool answer_at_once(ProcessContext&, const Term& from, const Term& request);
+  void admit(ProcessContext&, const Term& message);
   void apply(ProcessContext&, const ServerEvent&);
   void callback_returned(ProcessContext&);
   void activated(ProcessContext&);
   void warn(ProcessContext&, const std::string& text);
-  void warn_of_retry(ProcessContext&, const Term& request);
+  void warn_of_retry(ProcessContext&, const ServerCall&);
   void warn_of_held_posts(ProcessContext&);
   void send_acks(ProcessContext&);
   void advance(ProcessContext&);

@@ -70,7 +70,7 @@ void refuse_if_too_deep(const Term& saved) {
 
 int inner_depth(const Term& key) {
   int depth = 0;
-  for (const Term* link = &key; server::is_inner(*link); link = &(*link)[1]) ++depth;
+  for (const Term* link = &key; server::is_inner(*link); link = &server::outer_key(*link)) ++depth;
   return depth;
 }
 
@@ -326,21 +326,20 @@ void ServerLayer::report_own_rows(std::size_t total_bytes) {
 
 // ---- one message -----------------------------------------------------------------------------
 
-std::optional<Term> ServerLayer::begin_call(const Term& from, const Term& message,
-                                            WallMs deadline) {
+bool ServerLayer::begin_call(const Term& from, const ServerCall& call, WallMs deadline) {
   // The factor leaves a margin, since the average hides the slow runs of a handler.
   if (deadline != WallMs{} && wall_time(strand_) + 2 * handler_time_ >= deadline) {
     report_.emplace_back(server_report::Answered{from, atom("late")});
-    return std::nullopt;
+    return false;
   }
   job_.began = strand_.home().now();
   job_.from = from;
-  const auto [callers, request] = server::unwrap(message);
-  job_.callers = callers;
-  if (!server::has_id(request)) return request;
-  job_.key = request[1];
-  job_.keep = WallMs{request[3].to_int64()};
-  return request[5];
+  job_.callers = call.blocked.value_or(Term());
+  if (call.id) {
+    job_.key = call.id->key;
+    job_.keep = call.id->keep_until;
+  }
+  return true;
 }
 
 void ServerLayer::begin_cast() {

@@ -15,6 +15,7 @@
 
 #include "supervisorring/gen_server.h"
 #include "worker/rows/staged_rows.h"
+#include "worker/server/call_format.h"
 #include "worker/server/message_table.h"
 #include "worker/server/server_reports.h"
 
@@ -61,8 +62,8 @@ class ServerLayer {
   server_report::Contents last_good() const;
 
   // ---- one message -----------------------------------------------------------------------------
-  // Returns the request for the worker, or nullopt if the call is too late. 0 is no deadline.
-  std::optional<Term> begin_call(const Term& from, const Term& message, WallMs deadline);
+  // Returns false if the call is too late. 0 is no deadline.
+  bool begin_call(const Term& from, const ServerCall&, WallMs deadline);
   void begin_cast();
   // It is for the log, and stays while the server stops.
   void set_message(const Term& message) { message_ = message; }

@@ -36,13 +36,12 @@ Term ServerLedger::record(const Term& version, const Term& state,
 
 // ---- calls -----------------------------------------------------------------------------------
 
-Admission ServerLedger::admit(const Term& from, const Term& request, WallMs now) {
-  if (!server::has_id(request)) return open(from, {std::nullopt, now + kPlainCallIsOpen}, now);
-  // In place of MustSave, a caller may list the replies that it has got, which saves it a message.
-  if (request[4].is_proper_list())
-    for (const Term& acknowledged : request[4].elements()) forget(acknowledged);
-  const Term& key = request[1];
-  const WallMs keep{request[3].to_int64()};
+Admission ServerLedger::admit(const Term& from, const ServerCall& request, WallMs now) {
+  if (!request.id) return open(from, {std::nullopt, now + kPlainCallIsOpen}, now);
+  const auto& [key, expires, keep, must_save, acknowledged] = *request.id;
+  if (acknowledged)
+    for (const Term& each : acknowledged->elements()) forget(each);
+
   if (const auto first = by_key_.find(key); first != by_key_.end()) {
     Call& call = open_.at(first->second);
     call.retries.push_back(from);
@@ -52,11 +51,11 @@ Admission ServerLedger::admit(const Term& from, const Term& request, WallMs now)
     call.must_save = true;
     return Admission::retry;
   }
-  const auto [admission, result] = requests_.check(key, WallMs{request[2].to_int64()}, now);
+  const auto [admission, result] = requests_.check(key, expires, now);
   if (admission == Admission::fresh)
     return open(from,
-                {key, keep, request[4].is_atom("true"), server::digest_of(request), ack_of(request),
-                 is_from_dispatcher(request)},
+                {key, keep, must_save, server::digest_of(key, request.request), ack_of(request),
+                 request.is_from_dispatcher()},
                 now);
   // A remembered result may not be saved yet, so it waits like any other.
   release({from, key, result});
@@ -64,9 +63,9 @@ Admission ServerLedger::admit(const Term& from, const Term& request, WallMs now)
 }
 
 // A delivery needs no entry, since its receipt recognizes a repeat.
-ServerLedger::Ack ServerLedger::ack_of(const Term& request) {
-  if (request[4].is_proper_list()) return Ack::later;
-  return TableChange::is_delivery(request[5]) ? Ack::never : Ack::at_once;
+ServerLedger::Ack ServerLedger::ack_of(const ServerCall& request) {
+  if (request.id->acknowledged) return Ack::later;
+  return TableChange::is_delivery(request.request) ? Ack::never : Ack::at_once;
 }
 
 Admission ServerLedger::open(const Term& from, Call call, WallMs now) {
@@ -97,17 +96,19 @@ void ServerLedger::sweep(WallMs now) {
   });
 }
 
-bool ServerLedger::reuses_key(const Term& request) const {
-  const Bytes digest = server::digest_of(request);
+bool ServerLedger::reuses_key(const ServerCall& request) const {
+  const Bytes digest = server::digest_of(request.id->key, request.request);
   if (digest.empty()) return false;
-  const auto first = by_key_.find(request[1]);
+  const auto first = by_key_.find(request.id->key);
   return first != by_key_.end() ? open_.at(first->second).digest != digest
                                 : server::has_other_digest(digest, requests_);
 }
 
-bool ServerLedger::has_failed_before(const Term& request) const {
-  const Term* const result = request[1].is_tagged("key", 2) ? requests_.find(request[1]) : nullptr;
-  return result != nullptr && result->is_tagged("failed", 2) && !(*result)[1].is_atom("reply_lost");
+bool ServerLedger::has_failed_before(const ServerCall& request) const {
+  const Term& key = request.id->key;
+  const Term* const result = server::idempotency_key(key) ? requests_.find(key) : nullptr;
+  const Term* const reason = result != nullptr ? server::failure_in(*result) : nullptr;
+  return reason != nullptr && !reason->is_atom("reply_lost");
 }
 
 std::vector<Term> ServerLedger::deferred() const {
@@ -124,9 +125,10 @@ bool ServerLedger::has_deferred() const {
 void ServerLedger::forget(const Term& key) {
   if (key.is_tagged("$reply", 3) && key[2].is_int64()) {
     // The caller no longer needs the reply, but a late repeat still must not run.
-    if (requests_.has(key[1]))
-      requests_.add(key[1], WallMs{key[2].to_int64()}, server::failed(atom("reply_lost")));
-    inner_.release(key[1], InnerReplies::Release::replies);
+    const Term& call = key[1];
+    if (requests_.has(call))
+      requests_.add(call, WallMs{key[2].to_int64()}, server::failed(atom("reply_lost")));
+    inner_.release(call, InnerReplies::Release::replies);
   } else {
     requests_.forget(key);
     inner_.release(key, InnerReplies::Release::entries);
@@ -291,7 +293,7 @@ Term ServerLedger::served(const Reply& reply, const Term& self, WallMs now) cons
   if (reply.result.is_atom("late"))
     return tuple(atom("$served"), reply.result, server::failed(atom("timeout")));
   // The caller's clock may be wrong, which matters most for an entry that it never acknowledges.
-  if (server::is_expired(reply.result) || (reply.key && reply.key->is_tagged("key", 2)))
+  if (server::is_expired(reply.result) || (reply.key && server::idempotency_key(*reply.key)))
     return tuple(atom("$served"),
                  tuple(atom("clock"), to_term(now), to_term(requests_.horizon_at(now))),
                  reply.result);
@@ -356,7 +358,7 @@ std::optional<Term> ServerLedger::written(const StoreResult& result, UnsavedRows
     for (Reply& reply : replies) {
       // Nobody acknowledges a keyed request. Once it is saved, its handler cannot run again and ask
       // for those replies.
-      if (reply.key && reply.key->is_tagged("key", 2))
+      if (reply.key && server::idempotency_key(*reply.key))
         inner_.release(*reply.key, InnerReplies::Release::replies);
       released_.push_back(std::move(reply));
     }

@@ -16,6 +16,7 @@
 
 #include "cluster/member/store_result.h"
 #include "worker/rows/unsaved_rows.h"
+#include "worker/server/call_format.h"
 #include "worker/server/inner_replies.h"
 #include "worker/server/request_table.h"
 #include "worker/server/server_reports.h"
@@ -47,7 +48,7 @@ class ServerLedger {
 
   // ---- inputs ----------------------------------------------------------------------------------
   // Only a fresh call is to be run.
-  Admission admit(const Term& from, const Term& request, WallMs now);
+  Admission admit(const Term& from, const ServerCall&, WallMs now);
   void set_doubt(Duration doubt) { requests_.set_doubt(doubt); }
   // Takes an acknowledgement, and passes it on for the inner calls.
   void forget(const Term& key);
@@ -88,9 +89,9 @@ class ServerLedger {
   Term served(const Reply&, const Term& self, WallMs now) const;
 
   // Tells whether a retry has another request than its idempotency key had before.
-  bool reuses_key(const Term& request) const;
+  bool reuses_key(const ServerCall&) const;
   // Tells whether a retry gets the saved failure of its idempotency key.
-  bool has_failed_before(const Term& request) const;
+  bool has_failed_before(const ServerCall&) const;
   // Returns the open calls whose handlers have returned.
   std::vector<Term> deferred() const;
   bool has_deferred() const;
@@ -129,7 +130,7 @@ class ServerLedger {
   };
   using RowEdits = std::map<Bytes, std::optional<store::SideRow>>;  // by name. nullopt erases it
 
-  static Ack ack_of(const Term& request);
+  static Ack ack_of(const ServerCall&);
   Admission open(const Term& from, Call, WallMs now);
   void note_inner_calls(const Term& from, WallMs kept_until);
   UnsavedRows& unsaved_rows();

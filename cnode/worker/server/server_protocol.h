@@ -1,5 +1,5 @@
-// The requests to servers on demand, and the limits that callers and servers share.
-// docs/internals/servers.md has the formats.
+// The keys and results of calls to servers on demand, and the limits that callers and servers
+// share. docs/internals/servers.md has the formats.
 #pragma once
 
 #include <chrono>
@@ -59,36 +59,27 @@ struct Fullness {
   Fullness or_fuller(Fullness other) const { return other.percent > percent ? other : *this; }
 };
 
-// {'$request', Key, Expires, KeepUntil, MustSave, Request}
-inline bool has_id(const Term& request) {
-  return request.is_tagged("$request", 6) && request[2].is_int64() && request[3].is_int64();
-}
-// The time at which the caller gives up, by its own clock. REQUIRES: has_id(request).
-inline WallMs deadline_of(const Term& request) {
-  return WallMs{request[2].to_int64()} + -kClockSkew;
-}
 // {'$inner', OuterKey, {Supervisor, Id}, Number}
 inline bool is_inner(const Term& key) { return key.is_tagged("$inner", 4); }
-
-// The envelope of a call names the servers that wait for it, the outermost first.
-inline Term wrap(const Term& blocked, const Term& call) {
-  if (blocked.is_nil()) return call;
-  return tuple(atom("$request"), tuple(atom("$blocked"), blocked), integer(0), integer(0),
-               atom("false"), call);
-}
-struct Unwrapped {
-  Term blocked, call;
-};
-inline Unwrapped unwrap(const Term& message) {
-  if (has_id(message) && message[1].is_tagged("$blocked", 2) && message[1][1].is_proper_list())
-    return {message[1][1], message[5]};
-  return {Term(), message};
-}
-inline bool is_expired(const Term& result) {
-  return result.is_tagged("failed", 2) && result[1].is_atom("expired");
+// REQUIRES: is_inner(key)
+inline const Term& outer_key(const Term& key) { return key[1]; }
+// Returns null unless the key is {key, IdempotencyKey}.
+inline const Term* idempotency_key(const Term& key) {
+  return key.is_tagged("key", 2) ? &key[1] : nullptr;
 }
 
+// A result is {ok, Reply} or {failed, Reason}. These two return null for the other kind.
+inline const Term* reply_in(const Term& result) {
+  return result.is_tagged("ok", 2) ? &result[1] : nullptr;
+}
+inline const Term* failure_in(const Term& result) {
+  return result.is_tagged("failed", 2) ? &result[1] : nullptr;
+}
 inline Term failed(const Term& reason) { return tuple(atom("failed"), reason); }
+inline bool is_expired(const Term& result) {
+  const Term* const reason = failure_in(result);
+  return reason != nullptr && reason->is_atom("expired");
+}
 
 }  // namespace server
 }  // namespace supervisorring

@@ -63,12 +63,13 @@ ChildAction ServerRunner::freeze(PauseStep step) {
 // ---- one message -----------------------------------------------------------------------------
 
 void ServerRunner::serve(const GenServer::From& from, const Term& request, WallMs deadline) {
-  const std::optional<Term> admitted = layer_->begin_call(from.term, request, deadline);
-  if (!admitted) return;
-  layer_->set_message(*admitted);
+  // The mailbox holds the term, since a handoff passes the waiting messages on.
+  const auto call = ServerCall::from(request);
+  if (!layer_->begin_call(from.term, call, deadline)) return;
+  layer_->set_message(call.request);
   GenServer& object = *strand_.object();
-  if (is_from_dispatcher(request)) {
-    const auto delivery = layer_->serve_dispatcher(*admitted);
+  if (call.is_from_dispatcher()) {
+    const auto delivery = layer_->serve_dispatcher(call.request);
     if (!delivery) return;
     layer_->set_message(delivery->message);
     GenServer::Reaction reaction = delivery->is_cast ? object.handle_cast(delivery->message)
@@ -77,7 +78,7 @@ void ServerRunner::serve(const GenServer::From& from, const Term& request, WallM
       layer_->handler_stops(std::move(stop->reason));
     return;
   }
-  GenServer::CallReaction reaction = object.handle_call(*admitted, from);
+  GenServer::CallReaction reaction = object.handle_call(call.request, from);
   if (auto* reply = std::get_if<GenServer::Reply>(&reaction)) {
     layer_->reply(from.term, std::move(reply->value));
   } else if (auto* stop = std::get_if<GenServer::Stop>(&reaction)) {

@@ -126,8 +126,4 @@ struct TableListing {
   Term term() const;
 };
 
-inline bool is_from_dispatcher(const Term& call) {
-  return server::has_id(call) && (TableQuery::is_one(call[5]) || TableChange::is_one(call[5]));
-}
-
 }  // namespace supervisorring

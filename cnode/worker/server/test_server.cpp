@@ -15,7 +15,7 @@ void ask_as_dispatcher(ChildStrand& strand, const MessageRow& row, const TableOp
                        const std::optional<TableJob>& job = {}) {
   const Term request = TableChange{table::has(row), {operation}, job}.term();
   const Term id = row.id.term();
-  const Term call = tuple(atom("$request"), id, integer(0), integer(0), atom("false"), request);
+  const Term call = ServerCall{request, ServerCall::Id{id}}.term();
   strand.push(child_event::Message{tuple(atom("$gen_call"), tuple(atom("dispatcher"), id), call)});
 }
 
@@ -48,7 +48,8 @@ Term TestServer::hand_off(const server_report::Contents& frozen) const {
 }
 
 void TestServer::deliver(ChildStrand& strand, const Term& message) {
-  if (message.is_tagged("$gen_call", 3)) ledger_.admit(message[1], message[2], wall_time(strand));
+  if (message.is_tagged("$gen_call", 3))
+    ledger_.admit(message[1], ServerCall::from(message[2]), wall_time(strand));
   if (!message.is_tagged("EXIT", 3) || traps_exits_) strand.push(child_event::Message{message});
   else if (!message[2].is_atom("normal")) strand.push_urgent(child_event::Crash{message[2]});
 }

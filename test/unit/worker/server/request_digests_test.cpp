@@ -14,11 +14,10 @@ Bytes released_hash_of(const Term& term) {
 }
 
 TEST(RequestDigests, EqualThoseThatEarlierReleasesSaved) {
-  const Term key = tuple(atom("key"), binary("order-17")), unused = atom("unused");
+  const Term key = tuple(atom("key"), binary("order-17"));
   for (Bytes text; text.size() < 40; text.push_back(static_cast<char>(text.size() * 37))) {
     const Term request = binary(text);
-    EXPECT_EQ(digest_of(tuple(unused, key, unused, unused, unused, request)),
-              released_hash_of(key) + released_hash_of(request));
+    EXPECT_EQ(digest_of(key, request), released_hash_of(key) + released_hash_of(request));
   }
 }
 

@@ -11,8 +11,8 @@ namespace {
 
 class LedgerOfAServer : public ::testing::Test {
  protected:
-  static Term request(const Term& key) {
-    return tuple(atom("$request"), key, integer(60'000), integer(60'000), atom("false"), Term());
+  static ServerCall request(const Term& key) {
+    return {Term(), ServerCall::Id{key, WallMs{60'000}, WallMs{60'000}}};
   }
   Admission serve(const Term& key) {
     const Term from = integer(++calls);

@@ -6,7 +6,7 @@
 
 -export([make/2, again/3, first_attempt/1, next_attempt/2, is_repeat/1, without_attempt/1]).
 
-%% Asks the port program, which repeats the change (cnode/supervision/processes/make_change.h).
+%% Asks the port program, which repeats the change (cnode/supervision/supervisor/make_change.h).
 %% It answers `again' if it has been restarted meanwhile.
 -spec make(Function :: atom(), Args :: [term()]) -> term().
 make(Function, Args) ->

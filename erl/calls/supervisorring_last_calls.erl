@@ -1,5 +1,5 @@
 %% Tells a member that leaves when no caller on this node is on its way to it any more.
-%% cnode/supervision/processes/caller_drain.h asks, once all its children are gone.
+%% cnode/supervision/member/caller_drain.h asks, once all its children are gone.
 %%
 %% A caller does not wait between learning a pid and sending its request, and it monitors the
 %% receiver or is in a step (supervisorring_step) until it has the answer. So a caller that waits

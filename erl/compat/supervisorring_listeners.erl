@@ -1,6 +1,6 @@
 %% Tells the listeners of a `DistributedSupervisor' what happens: a process for each instance that
 %% has some. It hears of a child when that registers its name, and the events of the ring say who is
-%% up. The program announces C++ children (cnode/supervision/processes/listeners.h).
+%% up. The program announces C++ children (cnode/supervision/supervisor/listeners.h).
 %%
 %% This process waits for nothing. Each listener has a process of its own (supervisorring_listener),
 %% and the questions about each node have a queue (supervisorring_background).

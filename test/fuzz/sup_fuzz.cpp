@@ -12,7 +12,7 @@
 #include "driver.h"
 #include "otp/supervisor/child_spec.h"
 #include "placement/handoff/protocol.h"
-#include "supervision/processes/join_check.h"
+#include "supervision/member/join_check.h"
 #include "supervisorring/external_format.h"
 #include "supervisorring/worker.h"
 

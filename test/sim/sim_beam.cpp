@@ -6,8 +6,8 @@
 #include "beam_shim.h"
 #include "otp/dist/frame.h"
 #include "otp/node/ring_time.h"
+#include "supervision/member/shared_state.h"
 #include "supervision/port/port_supervision.h"
-#include "supervision/processes/shared_state.h"
 #include "worker/threads/inline_worker_pool.h"
 
 namespace supervisorring::sim {

@@ -238,7 +238,7 @@ void SimMembership::connect(std::size_t from, const Term& node) {
   });
 }
 
-// What peers say on every new connection (supervision/processes/peer_process.h).
+// What peers say on every new connection (supervision/member/peer_process.h).
 void SimMembership::say_hello(std::size_t from, std::size_t to) {
   answer_at(delay(), to, [this, from, to](Membership& core) {
     if (members_[to].connected[from]) core.is_ours(members_[from].node);

@@ -120,9 +120,9 @@ TEST(Layers, TheBackendsOfTheStoreKnowNoTerms) {
 TEST(Layers, OnlyAssemblyAndReportsSeeTheWholeMember) {
   const Names sources{"api/rpc/api.cpp", "api/rpc/composition.cpp", "api/admin/status.cpp",
                       "supervision/port/port_supervision.cpp",
-                      "supervision/processes/supervision.cpp"};
-  const Names headers{"api/rpc/api.h", "api/admin/status.h", "supervision/processes/shared_state.h",
-                      "supervision/processes/supervision.h"};
+                      "supervision/member/supervision.cpp"};
+  const Names headers{"api/rpc/api.h", "api/admin/status.h", "supervision/member/shared_state.h",
+                      "supervision/member/supervision.h"};
   const std::regex use("(SupervisionState|shared_state\\.h\")");
   for (const auto& [file, included] : includes()) {
     if (sources.contains(file)) continue;

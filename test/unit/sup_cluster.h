@@ -11,8 +11,8 @@
 #include "api/admin/status.h"
 #include "api/rpc/api.h"
 #include "sim_network.h"
-#include "supervision/processes/shared_state.h"
-#include "supervision/processes/supervision.h"
+#include "supervision/member/shared_state.h"
+#include "supervision/member/supervision.h"
 #include "worker/threads/inline_worker_pool.h"
 
 namespace supervisorring::sup_test {

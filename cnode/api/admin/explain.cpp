@@ -8,8 +8,8 @@
 #include "api/rpc/api.h"
 #include "cluster/member/node_names.h"
 #include "placement/manager/ring_plan.h"
-#include "supervision/processes/child_host.h"
-#include "supervision/processes/failing_children.h"
+#include "supervision/supervisor/child_host.h"
+#include "supervision/supervisor/failing_children.h"
 
 namespace supervisorring {
 

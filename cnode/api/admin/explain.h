@@ -16,7 +16,7 @@
 //     pid => pid() | undefined, by => native | beam | none,
 //     doing => binary(), next_try_ms => integer() | none,
 //     load => map(),       of a server whose holder answers, see placement/stats/server_loads.h
-//     failure => none | map()}                     see supervision/processes/failing_children.h
+//     failure => none | map()}                     see supervision/supervisor/failing_children.h
 //
 // plan([{with | without, Node}]) answers {error, Text} for a change that cannot be, else
 //

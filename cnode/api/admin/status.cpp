@@ -4,8 +4,8 @@
 #include <iterator>
 
 #include "api/health/health.h"
-#include "supervision/processes/failing_children.h"
-#include "supervision/processes/shared_state.h"
+#include "supervision/member/shared_state.h"
+#include "supervision/supervisor/failing_children.h"
 #include "supervisorring/version.h"
 
 namespace supervisorring {

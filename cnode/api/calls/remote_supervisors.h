@@ -74,7 +74,7 @@ class RemoteSupervisors {
 };
 
 // Defines supervisorring_last_calls:await/2 on a client, which a member calls before it halts
-// (supervision/processes/caller_drain.h). A cast to a cached place there could get no answer.
+// (supervision/member/caller_drain.h). A cast to a cached place there could get no answer.
 void define_last_calls(Node&, RemoteSupervisors&);
 
 }  // namespace supervisorring

@@ -11,13 +11,13 @@
 #include "otp/supervisor/start_answer.h"
 #include "otp/supervisor/start_attempt.h"
 #include "otp/term/answer.h"
-#include "supervision/processes/change_request.h"
-#include "supervision/processes/failing_children.h"
-#include "supervision/processes/local_sup.h"
-#include "supervision/processes/make_change.h"
-#include "supervision/processes/manager_process.h"
-#include "supervision/processes/shared_state.h"
-#include "supervision/processes/spec_writer.h"
+#include "supervision/member/shared_state.h"
+#include "supervision/supervisor/change_request.h"
+#include "supervision/supervisor/failing_children.h"
+#include "supervision/supervisor/local_sup.h"
+#include "supervision/supervisor/make_change.h"
+#include "supervision/supervisor/manager_process.h"
+#include "supervision/supervisor/spec_writer.h"
 
 namespace supervisorring {
 

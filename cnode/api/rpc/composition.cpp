@@ -18,10 +18,10 @@
 #include "cluster/member/peer_messages.h"
 #include "placement/watches/disk_watch.h"
 #include "placement/watches/disk_witness.h"
+#include "supervision/member/serverrings.h"
+#include "supervision/member/shared_state.h"
+#include "supervision/member/supervision.h"
 #include "supervision/port/port_supervision.h"
-#include "supervision/processes/serverrings.h"
-#include "supervision/processes/shared_state.h"
-#include "supervision/processes/supervision.h"
 #include "supervisorring/exit_status.h"
 
 namespace supervisorring {

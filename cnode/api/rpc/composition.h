@@ -23,8 +23,8 @@
 #include "storage/postgres/database.h"
 #include "storage/postgres/store_record.h"
 #include "storage/specs/replicated_lists.h"
+#include "supervision/member/top_sup.h"
 #include "supervision/port/port_attach.h"
-#include "supervision/processes/top_sup.h"
 #include "supervisorring/worker.h"
 #include "worker/child/native_process.h"
 

@@ -27,7 +27,7 @@
 #include "otp/node/node.h"
 #include "otp/supervisor/supervisor.h"
 #include "supervision/port/port_attach.h"
-#include "supervision/processes/child_host.h"
+#include "supervision/supervisor/child_host.h"
 
 namespace supervisorring {
 

@@ -1,5 +1,5 @@
 // BeamChildren: the children of one local supervisor beside a BEAM
-// (supervision/processes/child_host.h).
+// (supervision/supervisor/child_host.h).
 //
 // A BEAM child runs on the BEAM, held by a keeper. A C++ child runs here, and a proxy on the BEAM
 // stands for it. A local supervisor that starts takes over what this program's predecessor left.
@@ -8,7 +8,7 @@
 #include <unordered_map>
 
 #include "supervision/port/beam.h"
-#include "supervision/processes/local_sup.h"
+#include "supervision/supervisor/local_sup.h"
 
 namespace supervisorring {
 

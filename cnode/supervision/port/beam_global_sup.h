@@ -11,8 +11,8 @@
 #include "otp/node/process.h"
 #include "placement/owners/child_faults.h"
 #include "placement/owners/owner_resolver.h"
+#include "supervision/member/process_factory.h"
 #include "supervision/port/beam.h"
-#include "supervision/processes/process_factory.h"
 
 namespace supervisorring {
 

@@ -5,8 +5,8 @@
 // it. Otherwise these members would end the children that belong here.
 #pragma once
 
+#include "supervision/member/join_guard.h"
 #include "supervision/port/beam.h"
-#include "supervision/processes/join_guard.h"
 
 namespace supervisorring {
 

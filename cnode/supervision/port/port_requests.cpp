@@ -1,9 +1,9 @@
 #include "supervision/port/port_requests.h"
 
 #include "otp/term/answer.h"
-#include "supervision/processes/change_request.h"
-#include "supervision/processes/failing_children.h"
-#include "supervision/processes/local_sup.h"
+#include "supervision/supervisor/change_request.h"
+#include "supervision/supervisor/failing_children.h"
+#include "supervision/supervisor/local_sup.h"
 
 namespace supervisorring {
 

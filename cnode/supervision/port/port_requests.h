@@ -16,7 +16,7 @@
 #include "placement/owners/supervisors.h"
 #include "storage/interface/store.h"
 #include "supervision/port/beam.h"
-#include "supervision/processes/make_change.h"
+#include "supervision/supervisor/make_change.h"
 
 namespace supervisorring {
 

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
+#include "supervision/member/shared_state.h"
 #include "supervision/port/beam_children.h"
 #include "supervision/port/beam_global_sup.h"
-#include "supervision/processes/local_sup.h"
-#include "supervision/processes/manager_process.h"
-#include "supervision/processes/shared_state.h"
+#include "supervision/supervisor/local_sup.h"
+#include "supervision/supervisor/manager_process.h"
 
 namespace supervisorring {
 

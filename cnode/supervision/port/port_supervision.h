@@ -12,9 +12,9 @@
 
 #include "cluster/gossip/membership.h"
 #include "otp/node/node.h"
+#include "supervision/member/supervision.h"
 #include "supervision/port/beam.h"
 #include "supervision/port/port_requests.h"
-#include "supervision/processes/supervision.h"
 
 namespace supervisorring {
 

@@ -1,4 +1,4 @@
-#include "supervision/processes/make_change.h"
+#include "supervision/supervisor/make_change.h"
 #include "three_members.h"
 
 namespace supervisorring {

@@ -1,6 +1,6 @@
 // Whom of the legacy members ours have look at their children once more after a change of the ring.
 #include "sup_cluster.h"
-#include "supervision/processes/peer_process.h"
+#include "supervision/member/peer_process.h"
 
 namespace supervisorring {
 namespace {

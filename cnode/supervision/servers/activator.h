@@ -1,0 +1,112 @@
+// Activator: activates, evicts and deletes the servers on demand of one local supervisor.
+//
+// It runs in that supervisor's process. An idle instance sends {passivate, Id, Pid}. One that has
+// deleted itself, and is evicted before it can erase its record, sends {activate_after, Id, Ms}.
+#pragma once
+
+#include <functional>
+#include <unordered_map>
+#include <unordered_set>
+
+#include "cluster/gossip/ring_view.h"
+#include "cluster/member/settings.h"
+#include "otp/util/ordered_table.h"
+#include "placement/membership/view_driver.h"
+#include "placement/owners/owner_resolver.h"
+#include "placement/owners/supervisors.h"
+#include "storage/interface/store.h"
+#include "supervision/servers/evictions.h"
+#include "supervision/servers/passivation_turns.h"
+#include "supervision/servers/process_budget.h"
+#include "supervision/supervisor/child_host.h"
+
+namespace supervisorring {
+
+class Dispatcher;
+class LocalSup;
+
+class Activator {
+ public:
+  struct Parts {
+    const RingView& ring;
+    const MemberSettings& settings;
+    ViewDriver& views;
+    OwnerResolver& resolver;
+    Store& store;
+    Dispatcher& dispatcher;
+    const ProcessBudget& process_budget;
+  };
+  using Answer = std::function<void(ProcessContext&, const Term& result)>;
+
+  Activator(const Parts& parts, LocalSup& local, ChildHost& host, SupervisorState& sup)
+      : parts_(parts), local_(local), host_(host), sup_(sup) {}
+
+  // Replies with {ok, Pid}, with {failed, Reason}, or with anything else if the caller should try
+  // again.
+  void activate(ProcessContext&, const Term& from, const Term& id);
+  // Serves {activate_for, Id, Owner, View}, which an owner sends if it cannot load the server's
+  // state. The reply is that of activate(), or `declined`.
+  void activate_for(ProcessContext&, const Term& from, const Term& request);
+  // Returns false if the message is not about servers. REQUIRES: the supervisor is on demand.
+  bool handle_message(ProcessContext&, const Term& message);
+
+  // Asks the instance to terminate, and kills it if it is idle and does not.
+  void passivate(ProcessContext&, const Term& id, const Term& pid);
+  // REQUIRES: the supervisor's table has not been told of the exit yet.
+  void server_exited(const Term& id, const Term& reason);
+  // Removes a terminated server from the table. Its saved state stays, unless it has deleted
+  // itself.
+  void forget_passivated(ProcessContext&, const Term& id);
+  // Tells whether the server is known to be inactive.
+  bool is_passive(const Term& id) const;
+
+  // Deletes a server that does not run. What it has sent to others must still arrive, so its record
+  // is read first, and it is not activated meanwhile. If the record has messages, the server is
+  // asked to delete itself, which keeps them. Otherwise `delete_child` runs instead of `then`.
+  void delete_server(ProcessContext&, const Term& id, const ProcessWork& delete_child,
+                     const Answer& then);
+
+ private:
+  struct Activation {
+    Instant until;
+    std::vector<Term> callers = {};
+  };
+
+  void start_server(ProcessContext&, const Term& id, Answer then);
+  void request_start(ProcessContext&, const Term& id, Answer then);
+  void answer_caller(ProcessContext&, const Term& from, const Term& id, const Term& answer);
+  void note_failed_activation(ProcessContext&, const Term& id, const Term& reason);
+  // As Store::read(), but it answers in this process.
+  void read_record(ProcessContext&, const Term& id, const StoreAnswer& then);
+  bool delegate(ProcessContext&, const Term& from, const Term& id);
+  // These return how many more servers may start.
+  std::uint64_t room_under_max_active() const;
+  std::uint64_t room() const;
+  void await_room(ProcessContext&, const Term& from, const Term& id);
+  void make_room(ProcessContext&);
+  void free_places(ProcessContext&, std::uint64_t wanted);
+  void evict(ProcessContext&, std::size_t count);
+  void begin_passivation(ProcessContext&, const PassivationTurns::Server&);
+  void passivate_waiting(ProcessContext&);
+  void check_late_passivation(ProcessContext&, const Term& pid);
+
+  const Parts parts_;
+  LocalSup& local_;
+  ChildHost& host_;
+  SupervisorState& sup_;
+  // All callers of one id need only one place, so they must not each evict a server.
+  OrderedTable<Term, Activation> awaiting_room_;
+  // For each start under way, the activations that have come since.
+  std::unordered_map<Term, std::vector<Answer>> behind_start_;
+  bool room_timer_is_set_ = false;
+  Evictions evictions_;
+  PassivationTurns turns_;
+  bool turn_timer_is_set_ = false;
+  std::unordered_set<Term> erased_;  // servers that have deleted themselves, and have just ended
+  std::unordered_map<Term, NodeSet> cannot_load_;  // the members that have been tried, by id
+  Term last_delegate_;
+  bool is_reading_failed_id_ = false;
+  std::unordered_multiset<Term> deleting_;  // servers whose records delete_server() is reading
+};
+
+}  // namespace supervisorring

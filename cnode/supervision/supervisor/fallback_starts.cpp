@@ -1,0 +1,118 @@
+#include "supervision/supervisor/fallback_starts.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "cluster/member/requests.h"
+
+namespace supervisorring {
+
+bool can_be_fallback(const Peers& peers, const Term& node, const Term& supervisor) {
+  const PeerInfo* const peer = peers.find(node);
+  return peer != nullptr && peer->is_beam() && !peer->is_last_release && !peer->leaving &&
+         peer->hello->runs(supervisor);
+}
+
+bool all_know_fallbacks(const Peers& peers) {
+  return std::ranges::none_of(peers.ring.up(), [&](const Term& node) {
+    const PeerInfo* const peer = peers.find(node);
+    return peer != nullptr && (peer->legacy || peer->is_last_release);
+  });
+}
+
+std::vector<Term> FallbackStarts::fallbacks() const {
+  if (!sup_.manager || sup_.manager->members().nobody()) return {};
+
+  std::vector<Term> nodes;
+  for (const Term& node : sup_.manager->holders().others())
+    if (sup_.manager->members().ring()->has(node) && can_be_fallback(peers_, node, sup_.name))
+      nodes.push_back(node);
+  return nodes.empty() || all_know_fallbacks(peers_) ? nodes : std::vector<Term>();
+}
+
+std::vector<Term> FallbackStarts::fallbacks_where(const ChildSpec& spec, HasModule wanted) const {
+  const auto answers = modules_.find(start_target(spec).module);
+  const auto answer_of = [&](const Term& node) {
+    const bool is_asked = answers != modules_.end() && answers->second.contains(node);
+    return is_asked ? answers->second.at(node) : HasModule::unknown;
+  };
+
+  std::vector<Term> nodes = fallbacks();
+  std::erase_if(nodes, [&](const Term& node) { return answer_of(node) != wanted; });
+  return nodes;
+}
+
+bool FallbackStarts::has_fallback(const ChildSpec& spec) const {
+  return !modules_.empty() && !spec.is_on_demand() &&
+         !fallbacks_where(spec, HasModule::yes).empty();
+}
+
+void FallbackStarts::ask_about(ProcessContext& context, const ChildSpec& spec) {
+  if (!sup_.manager || !sup_.manager->fallbacks().may_decline() || spec.is_on_demand()) return;
+  const Term module = start_target(spec).module;
+  if (modules_.try_emplace(module).second) ask(context, module);
+}
+
+void FallbackStarts::ask_again(ProcessContext& context) {
+  for (auto& [module, answers] : modules_) {
+    std::erase_if(answers, [this](const auto& each) { return !peers_.ring.is_up(each.first); });
+    ask(context, module);
+  }
+}
+
+void FallbackStarts::ask(ProcessContext& context, const Term& module) {
+  for (const Term& node : fallbacks())
+    context.erpc(node, atom("code"), atom("ensure_loaded"), {module}, kChangeTimeout,
+                 [this, module, node](ProcessContext&, const CallResult& answer) {
+                   if (!answer.ok) return;
+                   const bool has_it = answer.value.is_tagged("module", 2);
+                   modules_[module][node] = has_it ? HasModule::yes : HasModule::no;
+                 });
+}
+
+bool FallbackStarts::delegate(ProcessContext& context, const ChildSpec& spec, const Term& request,
+                              CallContinuation then) {
+  const Term reason = sup_.manager ? sup_.manager->fallbacks().reason_to_decline(spec) : Term();
+  if (reason.is_nil()) return false;
+  ask_about(context, spec);
+
+  std::vector<Term> nodes = fallbacks_where(spec, HasModule::yes);
+  if (nodes.empty()) nodes = fallbacks_where(spec, HasModule::unknown);
+  if (nodes.empty() || sup_.manager->children().view(spec.id)) return false;
+
+  const Term node = nodes[spec.id.hash() % nodes.size()];
+  const auto view = sup_.manager->declarations().delegate(spec.id, node);
+  // A pinned child may not be known here yet, and any other is only between two views.
+  if (!view && spec.is_pinned()) return false;
+  if (!view) {
+    then(context, {false, atom("noconnection")});
+    return true;
+  }
+
+  const auto answered = [=, this, id = spec.id, then = std::move(then)](ProcessContext& own,
+                                                                        const CallResult& result) {
+    // Without an answer, only the declarations of a new view tell whether it holds the child.
+    if (!result.ok) views_.renew(own, sup_.name);
+    if (!result.ok || !result.value.is_atom("declined")) return then(own, result);
+
+    if (sup_.manager) sup_.manager->declarations().delegation_declined(id, node, *view);
+    then(own, {false, atom("noconnection")});
+  };
+  // As on this member, a start may take any time.
+  context.call(tuple(sup_.name, node),
+               tuple(atom("fall_back"), request, context.node_name(), to_term(*view), reason),
+               {Duration::max()}, answered);
+  return true;
+}
+
+bool FallbackStarts::accept(const Term& id, const Term& delegation) {
+  const Term &owner = delegation[2], &view = delegation[3], &reason = delegation[4];
+  if (!sup_.manager || !sup_.manager->declarations().accept_delegation(
+                           id, owner, ViewNumber{view.as_int64().value_or(0)}))
+    return false;
+
+  sup_.manager->fallbacks().keep(id, owner, reason);
+  return true;
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,142 @@
+#include "supervision/supervisor/spec_writer.h"
+
+#include "cluster/member/requests.h"
+#include "otp/supervisor/start_answer.h"
+#include "otp/supervisor/start_attempt.h"
+#include "otp/term/answer.h"
+
+namespace supervisorring {
+
+void SpecWriter::stop_again(ProcessContext& context, const Term& sup, const SharedSpec& child,
+                            SpecSource::Then then) {
+  const auto owner = resolver_.owner_of(*supervisors_.find(sup), *child);
+  const auto retract = [=, this](ProcessContext& in) {
+    supervisors_.find(sup)->list->retract(in, child->id,
+                                          [](ProcessContext&, const StoreResult&) {});
+  };
+  // A pinned child has its owner only while it is on the list.
+  if (!child->is_pinned() || !owner.node) retract(context);
+  if (!owner.node) return then(context);
+  const Term at = tuple(sup, *owner.node);
+  context.call(at, tuple(atom("terminate_child"), child->id), CallOptions{kChangeTimeout},
+               [=](ProcessContext& later, const CallResult&) {
+                 later.call(at, tuple(atom("delete_child"), child->id), CallOptions{kChangeTimeout},
+                            [=](ProcessContext& last, const CallResult&) {
+                              if (child->is_pinned()) retract(last);
+                              then(last);
+                            });
+               });
+}
+
+void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec,
+                      SpecSource::Answer then, SharedSpec child) {
+  if (!child) {
+    auto checked = supervisors_.find(sup)->list->parse(spec);
+    if (const Term* reason = std::get_if<Term>(&checked))
+      return then(context, StoreResult::from_term(error_answer(*reason)));
+    child = std::get<ChildSpec>(std::move(checked));
+  }
+  // A child that was on the list before stays, and so does its saved state.
+  const SupervisorState& before = *supervisors_.find(sup);
+  const bool is_new = !before.list->keeps(child->id);
+  const bool repeats = is_repeat(spec);
+  if (repeats && before.is_static(child->id)) return then(context, StoreResult::ok());
+  // A repeat may have found the child running under the spec of another request.
+  const SharedSpec listed = repeats ? before.list->find(child->id) : SharedSpec();
+  const Term to_list = listed ? with_attempt(to_wire(*listed), attempt_in(spec)) : spec;
+  const ViewNumber promised = views_.promised();
+  const auto kept = [=, this](ProcessContext& in, const StoreResult& result) {
+    if (result) announce(in, sup, child->id, spec);
+    list_changed(in, sup);
+    SupervisorState& of = *supervisors_.find(sup);
+    // Who calls a pinned child next is to find it: the child manager hears of the pin first.
+    if (result && child->is_pinned() && of.manager_box.is_open())
+      return of.manager_box.put(in, [=](ProcessContext& later) { then(later, result); });
+    if (result || !is_new || !of.list->spreads_itself()) return then(in, result);
+    // In another view, a repeat of the request may have been acknowledged by another member.
+    const bool in_doubt =
+        views_.promised() != promised || ring_.minority() || (views_.view() && !views_.is_active());
+    if ((in_doubt && result.is_temporary()) || result.is(StoreError::superseded))
+      return then(in, result);
+    stop_again(in, sup, child, [=](ProcessContext& end) { then(end, result); });
+  };
+  closures_.check(context, sup, *child);
+  before.list->add(context, listed ? *listed : *child, to_list, kept);
+}
+
+void AddedChild::keep(ProcessContext& context) {
+  keeps_ = true;
+  spec_writer_.keep(context, sup_->name, spec_, when_kept(), parsed_);
+}
+
+SpecSource::Answer AddedChild::when_kept() {
+  return [self = shared_from_this()](ProcessContext& in, const StoreResult& result) {
+    self->kept_ = result;
+    if (self->started_) self->answer(in);
+  };
+}
+
+void AddedChild::started(ProcessContext& context, const Term& answer) {
+  started_ = answer;
+  if (keeps_) return kept_ ? this->answer(context) : void();
+  const StartAnswer::Kind kind = read_start_answer(answer).kind;
+  if (is_proposed_ && kind != StartAnswer::Kind::started) return retract_proposal(context);
+  const Term* const id = id_in(spec_);
+  const bool is_listed = id && sup_->list->keeps(*id);
+  // A port program repeats the request that its predecessor has begun.
+  const bool was_begun = kind == StartAnswer::Kind::started && was_there_ && is_listed;
+  // Whoever repeats a start_child takes `already_started` for success, also without an attempt.
+  const bool is_early =
+      kind == StartAnswer::Kind::ran_already && is_listed && !sup_->list->is_confirmed(*id);
+  if (kind == StartAnswer::Kind::ran_already && is_repeat(spec_))
+    spec_writer_.keep(context, sup_->name, spec_, when_kept(), parsed_);
+  else if (was_begun || is_early) sup_->list->confirm(context, *id, when_kept());
+  else if (kind == StartAnswer::Kind::started) keep(context);
+  else context.reply(from_, answer);
+}
+
+// If the spec may stay, the child may yet start, so the caller hears that the outcome is unknown.
+void AddedChild::retract_proposal(ProcessContext& context) {
+  sup_->list->retract(
+      context, parsed_->id,
+      [from = from_, failure = *started_](ProcessContext& in, const StoreResult& retracted) {
+        in.reply(from, retracted ? failure : retracted.to_term());
+      });
+}
+
+void AddedChild::answer(ProcessContext& context) {
+  const bool runs = read_start_answer(*started_).kind == StartAnswer::Kind::started;
+  const bool is_kept = static_cast<bool>(*kept_);
+  if (!keeps_) return context.reply(from_, is_kept ? *started_ : kept_->to_term());
+  const Term result = runs && !is_kept ? kept_->to_term() : *started_;
+  if (runs || !is_kept) return context.reply(from_, result);
+  const Term id = *id_in(spec_);
+  // Somebody else has added it since, and written it down.
+  const auto there = sup_->local ? sup_->local->find(id) : std::nullopt;
+  if (there && there->state == Supervisor::ChildState::running) return context.reply(from_, result);
+  sup_->list->retract(context, id, [=, from = from_](ProcessContext& in, const StoreResult&) {
+    in.reply(from, result);
+  });
+}
+
+void SpecWriter::announce(ProcessContext& context, const Term& sup, const Term& id,
+                          const Term& spec) const {
+  const SupervisorState* const known = supervisors_.find(sup);
+  if (known == nullptr || known->handlers.empty()) return;
+
+  const Term news = tuple(atom(kListChanged), id, spec);
+  context.send(name_of_child_manager(sup), news);
+  for (const Term& node : ring_.up())
+    if (const PeerInfo* peer = peers_.find(node); peer && peer->hello)
+      context.send_noconnect(tuple(name_of_child_manager(sup), node), news);
+}
+
+void SpecWriter::list_changed(ProcessContext& context, const Term& sup) const {
+  if (supervisors_.find(sup)->list->spreads_itself()) return;
+  context.cast(name_of_child_manager(sup), atom("sync_children"));
+  for (const Term& node : ring_.up())
+    if (const PeerInfo* peer = peers_.find(node); peer && peer->hello)
+      context.cast(tuple(name_of_child_manager(sup), node), atom("sync_children"));
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,69 @@
+#include "supervision/supervisor/sup_request.h"
+
+#include <array>
+#include <string_view>
+
+namespace supervisorring {
+
+namespace {
+
+// Describes a request {Tag, Argument}.
+struct RequestForm {
+  enum class Argument : std::uint8_t { id, spec, id_and_edit };
+
+  std::string_view tag;
+  SupRequest::Kind kind;
+  Argument argument;
+  std::optional<Need> need;
+};
+
+const RequestForm* form_of(const Term& request) {
+  using Kind = SupRequest::Kind;
+  using enum RequestForm::Argument;
+  static constexpr auto kForms = std::to_array<RequestForm>({
+      {"activate", Kind::activate, id, Need::start},
+      {"start_child", Kind::start_child, spec, Need::start_placed},
+      {"start_new_child", Kind::start_new_child, spec, Need::start},
+      {"add_child", Kind::add_child, spec, Need::start},
+      {"add_child_here", Kind::add_child_here, spec, Need::start_here},
+      {"terminate_child", Kind::terminate_child, id, Need::end},
+      {"restart_child", Kind::restart_child, id, Need::entry},
+      {"delete_child", Kind::delete_child, id, Need::entry},
+      {"get_childspec", Kind::get_childspec, id, Need::entry},
+      {"edit_messages", Kind::edit_messages, id_and_edit, Need::start},
+      {"which_child", Kind::which_child, id, std::nullopt},
+      {"server_load", Kind::server_load, id, std::nullopt},
+  });
+  for (const RequestForm& form : kForms)
+    if (request.is_tagged(form.tag, 2))
+      return form.argument != id_and_edit || request[1].is_tuple(2) ? &form : nullptr;
+  return nullptr;
+}
+
+}  // namespace
+
+SupRequest SupRequest::parse(const Term& term) {
+  SupRequest request;
+  request.routed = Router::unwrap(term);
+  if (request.term().is_atom("which_children")) request.kind = Kind::which_children;
+  if (request.term().is_atom("count_children")) request.kind = Kind::count_children;
+  if (request.term().is_tagged("activate_for", 4)) request.kind = Kind::activate_for;
+  if (request.term().is_tagged("fall_back", 5)) request.kind = Kind::fall_back;
+  const RequestForm* const form = form_of(request.term());
+  if (form == nullptr) return request;
+
+  request.kind = form->kind;
+  const Term& argument = request.argument();
+  if (form->argument != RequestForm::Argument::spec) {
+    request.id = form->argument == RequestForm::Argument::id ? argument : argument[0];
+    request.need = form->need;
+  } else if (const Term* const id = id_in(argument)) {
+    // A spec without an id has no holder, so the supervisor here gets to refuse it.
+    const bool is_pinned = argument.is_map() && argument.find("node") != nullptr;
+    request.id = *id;
+    request.need = form->need == Need::start && is_pinned ? Need::start_placed : form->need;
+  }
+  return request;
+}
+
+}  // namespace supervisorring

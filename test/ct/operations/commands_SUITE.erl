@@ -99,9 +99,9 @@ pipes_work_and_failed_writes_fail(Config) ->
         Sink <- [" > /dev/full", " >&-"]].
 
 the_help_has_every_command(_Config) ->
-    {ok, Main} = file:read_file(filename:join(ring_cluster:root(), "cnode/program/cli/main.cpp")),
-    {match, Commands} = re:run(Main, "add_(?:subcommand\\(|child_command\\(\\s*app,)\\s*\"(\\w+)",
-                               [global, {capture, all_but_first, list}]),
+    Source = filename:join(ring_cluster:root(), "cnode/program/cli/commands/table.h"),
+    {ok, Table} = file:read_file(Source),
+    {match, Commands} = re:run(Table, "{\"(\\w+)", [global, {capture, all_but_first, list}]),
     {0, Help} = ring_cluster:command(["--help"]),
     [begin
          ?assertNotEqual(nomatch, string:find(Help, ["\n  ", Command, " "]), Command),
@@ -109,7 +109,7 @@ the_help_has_every_command(_Config) ->
          [Flags, Example] = string:split(Own, ["Example:\n  ringnode ", Command]),
          [?assertNotEqual(nomatch, string:find(Flags, Flag), Flag)
           || <<"--", _, _/binary>> = Flag <- string:lexemes(Example, " \n")]
-     end || [Command] <- [["run"] | Commands]].
+     end || [Command] <- Commands -- [["port"], ["unlocked"]]].
 
 %% Some pages are full by their number of states, and some by their bytes.
 states_are_read_in_pages(Config) ->

@@ -1,14 +1,12 @@
-// The flags of `ringnode run` and `ringnode port`. They are inline, since each source that includes
-// CLI11 takes long to compile.
+// The flags that set up a node, of which several commands have some.
 #pragma once
 
 #include <CLI/CLI.hpp>
 
 #include "cluster/member/defaults.h"
 #include "placement/owners/eligible.h"
-#include "program/cli/run_command.h"
-#include "program/cli/typed_flags.h"
-#include "program/runtime/port_program.h"
+#include "program/cli/commands/typed_flags.h"
+#include "supervisorring/cnode_options.h"
 
 namespace supervisorring {
 
@@ -126,73 +124,6 @@ inline void add_member_flags(CLI::App& command, CNodeOptions& options,
   add_choice(command, "--log-level", options.log_level,
              {"debug", "info", "notice", "warning", "error"},
              "debug, info, notice, warning or error (default: " + options.log_level + ")");
-}
-
-inline CLI::App* add_run(CLI::App& app, RunOptions& options) {
-  CLI::App* run = app.add_subcommand("run", "run a node in the foreground until it leaves");
-  CNodeOptions& node = options.node;
-  run->add_option("--name", node.name, "name@host of this node")->required();
-  run->add_option("--cookie-file", node.cookie_file,
-                  "cookie file (default: $RELEASE_COOKIE, then ~/.erlang.cookie)");
-  run->add_option("--data-dir", node.data_dir,
-                  "for the membership, children and checkpoints (default: data/NAME@HOST)");
-  run->add_option("--listen", node.listen,
-                  "ADDRESS[:PORT] for other nodes (default: from the name's host; a free port)");
-  run->add_option("--allow", node.allow,
-                  "remote nodes that may connect: NAME@HOST, HOST, NAME@, "
-                  "ADDRESS or NETWORK/BITS; may be repeated (default: all)")
-      ->take_all()
-      ->allow_extra_args(false);
-  run->add_option("--operators", node.operators,
-                  "remote nodes that may request leave, drain, undrain and remove; like --allow "
-                  "(default: all)")
-      ->take_all()
-      ->allow_extra_args(false);
-  add_tls(*run, node.tls);
-  run->add_option(
-         "--supervisor", options.supervisors,
-         "a supervisor of the ring, as its members define it; or [Name=]Module@Node[=Arg]: as "
-         "Module:init(Arg) at Node does; may be repeated")
-      ->take_all()
-      ->allow_extra_args(false);
-  add_member_flags(*run, node, options.workers);
-  run->add_option("--otp", node.otp,
-                  "the OTP release whose placement to use; otherwise learnt from the cluster")
-      ->transform(otp_release());
-  run->add_flag("--force", node.force,
-                "join although this node cannot run every supervisor of the cluster");
-  add_time(*run, "--join-timeout", node.join_timeout, {"0s", "36500d"},
-           with_default("time to wait for a stored member that is silent", node.join_timeout));
-  add_time(*run, "--tick-time", node.tick_time, {"1s", "1h", std::chrono::seconds(1)},
-           "net_ticktime in seconds, the same on all nodes (default: 60)");
-  run->add_option("--max-message", node.max_message,
-                  "the largest message, and the memory for incomplete ones (default: 1GiB)")
-      ->transform(CLI::AsSizeValue(true))
-      ->transform(unpadded);
-  run->add_option("--top-intensity", options.top_intensity,
-                  "RESTARTS/SECONDS of supervisors before the node exits with status 11, or never "
-                  "(default: 3/5)");
-  run->add_flag("--published", node.published, "be visible in nodes(); otherwise hidden");
-  add_number(*run, "--epmd-port", node.epmd_port, 1, 65535, "default: $ERL_EPMD_PORT, then 4369");
-  add_node_port(*run, node.node_port);
-  return run;
-}
-
-inline CLI::App* add_port(CLI::App& app, PortOptions& options) {
-  CLI::App* port = app.add_subcommand("port", "run as the port program of a BEAM node (internal)");
-  add_member_flags(*port, options, options.workers);
-  port->add_flag("--join-connected", options.join_connected, "join the connected nodes");
-  port->add_flag("--hidden", options.hidden,
-                 "the BEAM is hidden, so connected nodes do not join it");
-  return port;
-}
-
-// Like `port`, this is only for the OTP application, which cannot call flock(2).
-inline CLI::App* add_unlocked(CLI::App& app, std::string& directory) {
-  CLI::App* command =
-      app.add_subcommand("unlocked", "exit with 0 if no node runs in a data directory");
-  command->add_option("Directory", directory)->required();
-  return command;
 }
 
 }  // namespace supervisorring

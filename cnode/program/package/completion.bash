@@ -2,7 +2,7 @@
 _ringnode() {
   local word=${COMP_WORDS[COMP_CWORD]} words=""
   if ((COMP_CWORD == 1)); then
-    words=$(ringnode --help | awk 'on { print $1 } /^Subcommands:/ { on = 1 }')
+    words=$(ringnode --help | awk '/^  [a-z]+  / { print $1 }')
   elif [[ $word == -* ]]; then
     words=$(ringnode "${COMP_WORDS[1]}" --help | grep -o '^  --[a-z-]*')
   fi

@@ -5,7 +5,7 @@
 #include <unordered_set>
 
 #include "api/admin/encoded_request.h"
-#include "api/rpc/api.h"
+#include "api/rpc/lookups.h"
 #include "cluster/member/node_names.h"
 #include "placement/manager/ring_plan.h"
 #include "supervision/supervisor/child_host.h"

@@ -1,0 +1,196 @@
+#include "api/rpc/child_changes.h"
+
+#include "api/rpc/answers.h"
+#include "cluster/member/peer_messages.h"
+#include "otp/supervisor/start_answer.h"
+#include "otp/supervisor/start_attempt.h"
+#include "otp/term/answer.h"
+#include "supervision/supervisor/change_request.h"
+#include "supervision/supervisor/failing_children.h"
+#include "supervision/supervisor/make_change.h"
+
+namespace supervisorring {
+
+namespace {
+
+// Has the owner's local supervisor carry out a change, or pass it on to the child's holder.
+void change_at(ProcessContext& context, const ChangeParts& parts, const ApiResult& owner,
+               const Term& sup, const Term& request, ApiAnswer then) {
+  if (const Term* why = why_nobody(owner)) return then(context, error_answer(*why));
+  if (auto* none = std::get_if<RpcError>(&owner)) return then(context, *none);
+  request_change(context, parts.peers, parts.views.view(), sup, std::get<Term>(owner), request,
+                 std::move(then));
+}
+
+void change(ProcessContext& context, const ChangeParts& parts, const Term& sup, const Term& id,
+            const Term& request, ApiAnswer then) {
+  SupervisorState* const of = parts.supervisors.find(sup);
+  if (of && change_without_owner(context, parts.resolver, parts.views, parts.faults, parts.store,
+                                 *of, request, then))
+    return;
+  change_at(context, parts, owner_or_error(parts.supervisors, parts.resolver, sup, id), sup,
+            request, std::move(then));
+}
+
+void api_delete_child(ProcessContext& context, const ChangeParts& parts, const Term& sup,
+                      const Term& id, ApiAnswer then) {
+  change(context, parts, sup, id, tuple(atom("delete_child"), id),
+         [parts, sup, id, then](ProcessContext& ctx, ApiResult answer) {
+           const Term* value = std::get_if<Term>(&answer);
+           if (!value || !value->is_atom("ok")) return then(ctx, answer);
+           if (parts.supervisors.find(sup)->is_unlisted(id)) return then(ctx, answer);
+           if (parts.supervisors.find(sup)->list->spreads_itself() &&
+               parts.proxy.ask(ctx, sup, "forget_child", {sup, id}, then))
+             return;
+           parts.supervisors.find(sup)->list->remove(
+               ctx, id, [parts, sup, id, then](ProcessContext& in, const StoreResult& result) {
+                 if (result) parts.spec_writer.announce(in, sup, id, atom("deleted"));
+                 parts.spec_writer.list_changed(in, sup);
+                 then(in, result.to_term());
+               });
+         });
+}
+
+bool is_started(const Term& answer) {
+  return answer.is_tagged("ok", 2) || answer.is_tagged("ok", 3);
+}
+
+// The owner writes the child into the list itself, where it is known to be one of ours. Of a pinned
+// child this member has to know before it answers.
+bool owner_keeps(const ChangeParts& parts, const Term& sup, const ChildSpec& child,
+                 const ApiResult& owner) {
+  const Term* const node = std::get_if<Term>(&owner);
+  if (!node || child.is_pinned() || !parts.supervisors.find(sup)->list->spreads_itself())
+    return false;
+  return parts.peers.is_ours(*node, parts.views.view());
+}
+
+void api_start_child(ProcessContext& context, const ChangeParts& parts, const Term& sup,
+                     const Term& spec, ApiAnswer then) {
+  auto checked = parts.children.parse(spec);
+  if (auto* reason = std::get_if<Term>(&checked)) return then(context, error_answer(*reason));
+
+  const SharedSpec child(std::get<ChildSpec>(std::move(checked)));
+  const auto owner = owner_or_error(parts.supervisors, parts.resolver, sup, child->id, &*child);
+  if (owner_keeps(parts, sup, *child, owner))
+    return change_at(context, parts, owner, sup, tuple(atom("add_child"), spec), std::move(then));
+
+  const Term* const node = std::get_if<Term>(&owner);
+  const Term request = tuple(atom("start_child"), spec);
+  change_at(context, parts, owner, sup,
+            node ? asked_by_user(parts.peers, parts.views.view(), *node, request) : request,
+            [parts, sup, child, spec, then](ProcessContext& ctx, ApiResult answer) {
+              const Term* value = std::get_if<Term>(&answer);
+              if (value && is_repeat(spec) &&
+                  read_start_answer(*value).kind == StartAnswer::Kind::ran_already) {
+                const Term& already_started = (*value)[1];
+                answer = ok_answer(already_started[1]);
+              }
+              if (!value || !is_started(*value)) return then(ctx, answer);
+
+              const auto kept = [then, started = *value](ProcessContext& in, const Term& result) {
+                if (result.is_tagged("error", 2)) return then(in, result);
+                const auto pid_and_info = started.elements().subspan(1);
+                std::vector<Term> told{result};
+                told.insert(told.end(), pid_and_info.begin(), pid_and_info.end());
+                then(in, Term::tuple(std::move(told)));
+              };
+              if (!parts.supervisors.find(sup)->list->spreads_itself() ||
+                  !parts.proxy.ask(ctx, sup, "keep_child", {sup, child->id, spec}, kept))
+                parts.spec_writer.keep(ctx, sup, spec, answer_as_term(kept), child);
+            });
+}
+
+// The children that handlers name go into the list that the members keep.
+void copy_children(ProcessContext& context, const ChangeParts& parts, const Term& sup,
+                   const SharedSpecs& children, ApiAnswer then) {
+  struct Copy {
+    std::size_t open, all;
+    Term error = Term();
+  };
+  if (children.empty()) return then(context, tuple(atom("ok"), integer(0)));
+
+  const auto copy = std::make_shared<Copy>(Copy{children.size(), children.size()});
+  for (const SharedSpec& child : children)
+    parts.children.write(
+        context, sup, child->id, to_wire(*child),
+        [copy, then](ProcessContext& later, const StoreResult& result) {
+          if (!result) copy->error = result.to_term();
+          if (--copy->open > 0) return;
+          const auto count = static_cast<std::int64_t>(copy->all);
+          then(later, copy->error.is_tuple(2) ? copy->error : tuple(atom("ok"), integer(count)));
+        });
+}
+
+// The child manager's list may be ten seconds old, so it counts only if the handlers fail.
+void api_copy_list(ProcessContext& context, const ChangeParts& parts, const SupervisorState& sup,
+                   ApiAnswer then) {
+  const auto fresh = sup.make_list(*parts.settings.host, parts.children);
+  fresh->read(context, [parts, fresh, last = sup.list, name = sup.name, then](ProcessContext& own) {
+    copy_children(own, parts, name, (fresh->complete() ? fresh : last)->children(), then);
+  });
+}
+
+void define_list_writes(Node& node, const ChangeParts& parts) {
+  const auto define = [&](const char* name, std::size_t arity, RpcFunction function) {
+    node.define_function("supervisorring", name, arity,
+                         parts.proxy.or_else(name, std::move(function)));
+  };
+
+  define("keep_child", 3, [parts](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    if (parts.supervisors.find(a[0]) == nullptr) return done(noproc(a[0], a[1]));
+    parts.spec_writer.keep(ctx, a[0], a[2], to_store_answer(std::move(done)));
+  });
+  define("forget_child", 2, [parts](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    const SupervisorState* const sup = parts.supervisors.find(a[0]);
+    const Term& id = a[1];
+    if (sup == nullptr) return done(noproc(a[0], id));
+    if (sup->is_unlisted(id)) return done(atom("ok"));
+    sup->list->remove(ctx, id, to_store_answer(std::move(done)));
+  });
+  define("copy_list", 1, [parts](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    const SupervisorState* const sup = parts.supervisors.find(a[0]);
+    if (sup == nullptr) return done(noproc(a[0], atom("copy_list")));
+    api_copy_list(ctx, parts, *sup, to_done(std::move(done)));
+  });
+
+  // The BEAM's handler has stored this change, so it needs no proxy.
+  const auto announce = [parts](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    parts.spec_writer.announce(ctx, a[0], a[1], a[2]);
+    done(atom("ok"));
+  };
+  node.define_function("supervisorring", kListChanged, 3, announce);
+}
+
+}  // namespace
+
+void define_child_changes(Node& node, const ChangeParts& parts) {
+  const RpcFunction start_child =
+      make_change("start_child", [parts](ProcessContext& ctx, const auto& a, ApiAnswer then) {
+        api_start_child(ctx, parts, a[0], a[1], std::move(then));
+      });
+  const auto start_attempt = [=](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    const SupervisorState* const sup = parts.supervisors.find(a[0]);
+    Term& spec = a[1];
+    // A handler gets the spec as the user gave it.
+    if (sup == nullptr || !sup->list->spreads_itself()) spec = with_attempt(spec, std::nullopt);
+    else if (!attempt_in(spec)) spec = with_attempt(spec, StartAttempt{ctx.make_ref()});
+    start_child(ctx, std::move(a), std::move(done));
+  };
+  node.define_function("supervisorring", "start_child", 2, start_attempt);
+
+  const auto define = [&](const char* name, Change change) {
+    node.define_function("supervisorring", name, 2, make_change(name, std::move(change)));
+  };
+  define("delete_child", [parts](ProcessContext& ctx, const auto& a, ApiAnswer then) {
+    api_delete_child(ctx, parts, a[0], a[1], std::move(then));
+  });
+  for (const char* name : {"terminate_child", "restart_child"})
+    define(name, [parts, name](ProcessContext& ctx, const auto& a, ApiAnswer then) {
+      change(ctx, parts, a[0], a[1], tuple(atom(name), a[1]), std::move(then));
+    });
+
+  define_list_writes(node, parts);
+}
+
+}  // namespace supervisorring

@@ -130,7 +130,7 @@ int ChildStrand::handle_mailbox() {
     const bool runs_callback =
         !std::holds_alternative<event::Flush>(next->event) && !work_->awaited.is_stale(next->event);
     dispatch(next->event);
-    if (work_->start.is_unanswered()) work_->start.resume(*this);
+    if (work_->start.is_unanswered()) state_ = work_->start.resume(*this);
     else if (state_ == State::running && runs_callback) runner().finish_job();
     if (work_->freeze && !holds_messages()) handle_freeze({*std::exchange(work_->freeze, {})});
   }
@@ -273,7 +273,7 @@ std::optional<Term> ChildStrand::terminate_object(const Term& reason) {
 
 void ChildStrand::handle_init() {
   if (identity_.is_server) server_runner_ = std::make_unique<ServerRunner>(*this);
-  work().start.begin(*this);
+  state_ = work().start.begin(*this);
 }
 
 // As a gen_server, a child that traps exits first handles the messages that came before the stop.
@@ -290,7 +290,7 @@ void ChildStrand::before_coroutine() {
 }
 
 void ChildStrand::checkpoint_now(GenServer::Continuation then) {
-  work().start.before_checkpoint(*this);
+  state_ = work().start.before_checkpoint(*this);
   const RequestId request = new_request();
   // It may throw, and then nothing is to wait for an answer.
   take_checkpoint(request);
@@ -336,7 +336,9 @@ void ChildStrand::handle_unfreeze() {
 
 void ChildStrand::handle_release(const event::Release& release) {
   if ((state_ != State::held && state_ != State::running) || !object_) return;
-  guarded("load_state", [&] { work().start.release(*this, release); });
+  // While it is held, a crash ends the start, and does not make yet another object.
+  const State before = std::exchange(state_, State::held);
+  guarded("load_state", [&] { state_ = work().start.release(*this, release, before); });
 }
 
 void ChildStrand::handle_conflict(const Term& state) {

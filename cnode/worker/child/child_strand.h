@@ -77,9 +77,12 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   const SupervisedChild& child() const { return identity_.child; }
   bool is_server() const { return identity_.is_server; }
   bool is_first_start() const { return identity_.is_first; }
+  bool starts_held() const { return identity_.held; }
+  bool starts_as_candidate() const { return identity_.is_candidate; }
 
   // ---- the strand ---------------------------------------------------------------------------
   Next run_turn() override;
+  StrandState state() const { return state_; }
   bool wants_own_thread() const override { return worker_.options.own_thread; }
 
   // Services of gen_server.
@@ -118,10 +121,16 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   bool is_handed_off() const { return handed_off_; }
   void note_no_conflict() { merged_ = false; }
 
-  // For the runners. That of a server also replaces the object.
+  // For the start and the runners. That of a server also replaces the object.
   enum class CallTerminate : bool { no, yes };
   void end(Term reason, CallTerminate,
            std::optional<child_action::Reply> last_reply = std::nullopt);
+  void crash(Term reason);
+  // Drops the waiting messages, also those that this turn has taken.
+  void drop_messages() {
+    mailbox_.put_back(work().batch);
+    mailbox_.take_messages();
+  }
   // Another thread may call it while this one stands still.
   std::span<const ChildAction> turn_actions() const;
   // It has a value if a checkpoint has been asked for in this turn: the replies that wait for it.
@@ -140,10 +149,9 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   bool expects_messages() const;
 
  private:
-  friend class StrandStart;
   static thread_local ChildStrand* running_;
 
-  enum class State : std::uint8_t { fresh, held, running, frozen, ended };
+  using State = StrandState;
   // What a child needs only while it has something to do.
   struct Work {
     Mailbox::Batch batch;
@@ -193,7 +201,6 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   template <class Callback>
   void guarded(const char* name, Callback&& callback);
   void react(GenServer::Reaction reaction);
-  void crash(Term reason);
   bool wants_checkpoint() const { return work_ && work_->checkpoint; }
   void take_checkpoint(RequestId = RequestId::none);  // It calls save_state().
   void save_checkpoint();

@@ -24,11 +24,12 @@ void activate_in_test(const ChildStrand& strand) {
 
 }  // namespace
 
-void StrandStart::begin(ChildStrand& strand) {
+StrandState StrandStart::begin(ChildStrand& strand) {
   using Outcome = action::InitDone::Result;
   const auto failed = [&strand](Term reason) {
     strand.act(action::InitDone{Outcome::error, reason});
     strand.end(std::move(reason), ChildStrand::CallTerminate::no);
+    return StrandState::ended;
   };
 
   try {
@@ -37,28 +38,27 @@ void StrandStart::begin(ChildStrand& strand) {
     if (auto* stop = std::get_if<GenServer::Stop>(&result)) return failed(std::move(stop->reason));
     if (std::holds_alternative<GenServer::Ignore>(result)) {
       strand.act(action::InitDone{Outcome::ignore});
-      return strand.end(atom("normal"), ChildStrand::CallTerminate::no);
+      strand.end(atom("normal"), ChildStrand::CallTerminate::no);
+      return StrandState::ended;
     }
     strand.runner().first_init_done();
 
     // A held child needs its state before setup() goes on, so its release waits instead.
-    if (strand.identity_.held) {
-      strand.state_ = ChildStrand::State::held;
+    if (strand.starts_held()) {
       unanswered_ = Unanswered::init;
-      return answer(strand);
+      return answer(strand, StrandState::held);
     }
     strand.runner().activate(std::nullopt);
     activate_in_test(strand);
-    answer_or_wait(strand, Unanswered::init);
-  } catch (...) { failed(reason_of_exception()); }
+    return answer_or_wait(strand, Unanswered::init);
+  } catch (...) { return failed(reason_of_exception()); }
 }
 
-void StrandStart::release(ChildStrand& strand, const child_event::Release& release) {
+StrandState StrandStart::release(ChildStrand& strand, const child_event::Release& release,
+                                 StrandState before) {
   const std::unique_ptr<Early> early = std::move(early_);
   is_tentative_ = release.kind == child_event::Release::Kind::tentative;
-  const bool has_begun = early || strand.state_ == ChildStrand::State::running;
-  // While it is held, a crash ends the start, and does not make yet another object.
-  strand.state_ = ChildStrand::State::held;
+  const bool has_begun = early || before == StrandState::running;
 
   const auto& state = release.state;
   if (!has_begun || (state && !(early && has_started_with(strand, *early, *state)))) {
@@ -67,11 +67,11 @@ void StrandStart::release(ChildStrand& strand, const child_event::Release& relea
   }
 
   if (early && early->checkpoint) strand.runner().save_now(*early->checkpoint);
-  strand.state_ = ChildStrand::State::running;
   strand.act(action::StateTaken{});
+  return StrandState::running;
 }
 
-void StrandStart::load(ChildStrand& strand, const child_event::Release& release) {
+StrandState StrandStart::load(ChildStrand& strand, const child_event::Release& release) {
   using Kind = child_event::Release::Kind;
   const bool activates = strand.is_server() && dynamic_cast<Activated*>(strand.object()) != nullptr;
   if (release.kind != Kind::final && (strand.is_suspended() || activates))
@@ -87,7 +87,7 @@ void StrandStart::load(ChildStrand& strand, const child_event::Release& release)
   // The old instance may have upgraded the stored state without saving it.
   if (release.state && !activates) note(std::nullopt);
   activate_in_test(strand);
-  answer_or_wait(strand, Unanswered::release);
+  return answer_or_wait(strand, Unanswered::release);
 }
 
 bool StrandStart::has_started_with(ChildStrand& strand, const Early& early, const Term& state) {
@@ -105,50 +105,53 @@ void StrandStart::start_again(ChildStrand& strand) {
   strand.reset_process();
   strand.wanted_checkpoint().reset();
   strand.act(action::LeaveAll{});
-  strand.mailbox().put_back(strand.work().batch);
-  strand.mailbox().take_messages();
+  strand.drop_messages();
 
   if (!std::holds_alternative<GenServer::Ok>(strand.make_object()))
     throw GenServer::Exit{atom("init_failed")};
 }
 
-void StrandStart::answer_or_wait(ChildStrand& strand, Unanswered what) {
-  strand.state_ = ChildStrand::State::running;
+StrandState StrandStart::answer_or_wait(ChildStrand& strand, Unanswered what) {
   unanswered_ = what;
-  if (strand.is_suspended()) setup_resumed_ = strand.home().now();
-  else answer(strand);
+  if (!strand.is_suspended()) return answer(strand, StrandState::running);
+
+  setup_resumed_ = strand.home().now();
+  return StrandState::running;
 }
 
-void StrandStart::answer(ChildStrand& strand) {
+StrandState StrandStart::answer(ChildStrand& strand, StrandState state) {
   if (unanswered_ == Unanswered::init)
     strand.act(action::InitDone{.result = action::InitDone::Result::ok,
                                 .awaits_state = strand.is_suspended()});
   if (unanswered_ == Unanswered::release) strand.act(action::StateTaken{});
   unanswered_ = Unanswered::nothing;
 
-  if (is_previewing() && strand.state_ == ChildStrand::State::running)
-    strand.state_ = ChildStrand::State::held;
+  return is_previewing() && state == StrandState::running ? StrandState::held : state;
 }
 
-void StrandStart::resume(ChildStrand& strand) {
-  if (strand.is_suspended()) return;
+StrandState StrandStart::resume(ChildStrand& strand) {
+  if (strand.is_suspended()) return strand.state();
   note_setup_time(strand, setup_resumed_);
 
   // A candidate cannot write yet, so a change by its setup() counts as one by activate().
-  const bool is_candidate = strand.identity_.is_candidate;
+  const bool is_candidate = strand.starts_as_candidate();
   if (is_candidate) {
     const auto failure = try_callback("save_state", [&] { strand.runner().finish_setup(); });
     if (failure) strand.crash(*failure);
   }
-  answer(strand);
-  if (!is_candidate && strand.state_ == ChildStrand::State::running) strand.runner().finish_job();
+  const StrandState next = answer(strand, strand.state());
+  if (is_candidate || next != StrandState::running) return next;
+
+  // It may end the child.
+  strand.runner().finish_job();
+  return strand.state();
 }
 
 // Only the holder can write, and a candidate does not become that before its start is answered.
-void StrandStart::before_checkpoint(ChildStrand& strand) {
-  if (!strand.identity_.is_candidate || !is_unanswered()) return;
+StrandState StrandStart::before_checkpoint(ChildStrand& strand) {
+  if (!strand.starts_as_candidate() || !is_unanswered()) return strand.state();
   note_setup_time(strand, setup_resumed_);
-  answer(strand);
+  return answer(strand, strand.state());
 }
 
 // The store would write it after the commit, over what the old instance has saved meanwhile.

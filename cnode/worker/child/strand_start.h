@@ -4,7 +4,8 @@
 // get an early one, so that a slow setup() does not pause the callers. If the commit then brings
 // another state, the child starts again with a new object.
 //
-// It is a part of the strand's Work, and each method takes that strand.
+// It is a part of the strand's Work, and each method takes that strand. Those that may change the
+// strand's state return the next one.
 #pragma once
 
 #include <cstdint>
@@ -18,16 +19,18 @@
 
 namespace supervisorring {
 
+enum class StrandState : std::uint8_t { fresh, held, running, frozen, ended };
+
 class StrandStart {
  public:
   // Makes the first object.
-  void begin(ChildStrand&);
+  [[nodiscard]] StrandState begin(ChildStrand&);
   // Throws what the object throws.
-  void release(ChildStrand&, const child_event::Release&);
+  [[nodiscard]] StrandState release(ChildStrand&, const child_event::Release&, StrandState before);
   // Follows each event while the start is unanswered.
-  void resume(ChildStrand&);
+  [[nodiscard]] StrandState resume(ChildStrand&);
   // Precedes a checkpoint for which the object waits.
-  void before_checkpoint(ChildStrand&);
+  [[nodiscard]] StrandState before_checkpoint(ChildStrand&);
   // Returns true if the checkpoint has to wait for the commit, which then takes it.
   bool defers_checkpoint(RequestId);
   // The child ends.
@@ -53,9 +56,9 @@ class StrandStart {
     std::optional<RequestId> checkpoint = {};  // The setup's checkpoint waits for the commit.
   };
 
-  void load(ChildStrand&, const child_event::Release&);
-  void answer_or_wait(ChildStrand&, Unanswered);
-  void answer(ChildStrand&);
+  [[nodiscard]] StrandState load(ChildStrand&, const child_event::Release&);
+  [[nodiscard]] StrandState answer_or_wait(ChildStrand&, Unanswered);
+  [[nodiscard]] StrandState answer(ChildStrand&, StrandState);
   static bool has_started_with(ChildStrand&, const Early&, const Term& state);
   static void start_again(ChildStrand&);
   bool is_previewing() const { return early_ && early_->is_preview; }

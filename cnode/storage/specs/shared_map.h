@@ -70,7 +70,6 @@ class SharedMap : public PeerTopic {
   void flush();  // blocks until the disk has tried to write all changes
 
   bool has_disk() const { return disk_ != nullptr || failure_; }
-  bool is_on_disk() const { return disk_ != nullptr && !failure_; }
   const std::optional<DiskFailure>& disk_failure() const { return failure_; }
   // All that is here now is on the disk when written() has reached given().
   std::int64_t given() const { return given_; }

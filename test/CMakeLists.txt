@@ -141,7 +141,7 @@ add_test(NAME unit COMMAND unit_tests)
 add_test(NAME unit_node COMMAND node_tests)
 
 # ct/cpp/twin_SUITE.erl runs it against a cluster.
-add_executable(client_tests client/client_test.cpp)
+add_executable(client_tests io/client/client_test.cpp)
 target_link_libraries(client_tests PRIVATE sr_program GTest::gtest)
 target_compile_options(client_tests PRIVATE -O0)
 

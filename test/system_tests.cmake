@@ -114,7 +114,7 @@ endforeach()
 
 set(kind ExUnit)
 # The tests with this lock share the machine's epmd, or build in the project's directories.
-sr_system_test(elixir_servers LOCK checkout COMMAND elixir test/servers/server_test.exs)
+sr_system_test(elixir_servers LOCK checkout COMMAND elixir test/elixir/server_test.exs)
 sr_system_test(legacy_stand_in LOCK checkout COMMAND sh -c "cd test/legacy && mix test")
 sr_system_test(elixir LOCK checkout COMMAND sh -c "cd test/elixir && mix test --exclude page")
 sr_system_test(manual LONG LOCK checkout COMMAND sh -c "cd test/elixir && mix test --only page")

@@ -20,7 +20,7 @@ elixir --version | grep 'Erlang/OTP 29'
 
 case $1 in
   exunit)
-    elixir test/servers/server_test.exs
+    elixir test/elixir/server_test.exs
     # The manual's C++ does not depend on these tools.
     cd test/elixir && MIX_BUILD_PATH=$tools/exunit mix test --exclude cpp
     ;;

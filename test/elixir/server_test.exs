@@ -1,5 +1,5 @@
 # Everyday Elixir in a server on demand: reloads, structs, tasks, Logger and unit tests.
-# It runs on a ring of one, while the node of test/elixir is a client.
+# It runs on a ring of one, while the node of this Mix project is a client.
 Code.prepend_path(Path.expand("../../_build/default/lib/supervisorring/ebin", __DIR__))
 {:ok, _} = Application.ensure_all_started(:supervisorring)
 ExUnit.start(seed: 1)

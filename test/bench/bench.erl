@@ -92,11 +92,7 @@ calls(Dir) ->
     kill(Program).
 
 beam(Name, Flags) ->
-    Cookie = atom_to_list(erlang:get_cookie()),
-    Args = ["-setcookie", Cookie, "-pa", os:getenv("BENCH_EBIN") | Flags],
-    {ok, Peer, Node} = peer:start(#{name => Name, host => "127.0.0.1", longnames => true,
-                                    connection => standard_io, args => Args}),
-    {Peer, Node}.
+    bench_member:start_beam(#{name => Name, connection => standard_io, args => Flags}).
 
 compare_calls(What, Callers, Throughput, C, B) ->
     Ms = scaled(1000, 100),

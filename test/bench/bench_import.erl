@@ -42,8 +42,7 @@ measure(Store, Dir, Settings, Count) ->
 %% Returns the microseconds of both steps together, and the peaks of memory.
 import(Dir, Node, First, Last) ->
     File = filename:join(Dir, "import.backup"),
-    {ok, Writer, _} = peer:start(#{connection => standard_io,
-                                   args => ["-pa", os:getenv("BENCH_EBIN")]}),
+    {Writer, _} = bench_member:start_beam(#{connection => standard_io}),
     {WriteUs, WriterKiB} = peer:call(Writer, ?MODULE, write, [File, First, Last], infinity),
     peer:stop(Writer),
 

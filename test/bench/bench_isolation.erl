@@ -51,9 +51,7 @@ option(Name, Default) -> list_to_integer(os:getenv(Name, Default)).
 
 %% The servers that the client has called are passivated while its connections are congested.
 hung_client(Nodes, Measure) ->
-    Args = ["-setcookie", atom_to_list(erlang:get_cookie()), "-pa", os:getenv("BENCH_EBIN")],
-    {ok, _, Client} = peer:start(#{name => peer:random_name("client"), host => "127.0.0.1",
-                                   longnames => true, args => Args}),
+    {_, Client} = bench_member:start_beam(#{name => peer:random_name("client")}),
     {ok, [Application]} = file:consult(os:getenv("BENCH_APPLICATION")),
     ok = erpc:call(Client, application, load, [Application]),
     Settings = [{supervisorring, [{program, false}, {members, Nodes}]}],

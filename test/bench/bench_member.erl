@@ -1,14 +1,25 @@
-%% Starts the BEAM members of the benchmarks.
+%% Starts the BEAMs of the benchmarks.
 -module(bench_member).
 
--export([start_member/3]).
+-export([start_beam/1, start_member/3]).
+
+%% Takes the options of peer:start/1. The benchmarks' code comes last in the path, so that `-pa'
+%% can put an earlier release before it.
+-spec start_beam(peer:start_options()) -> {Peer :: pid(), node()}.
+start_beam(Options) ->
+    Args = ["-setcookie", atom_to_list(erlang:get_cookie()), "-pz", os:getenv("BENCH_EBIN")
+            | maps:get(args, Options, [])],
+    Placed = case Options of
+                 #{name := _} -> Options#{host => "127.0.0.1", longnames => true};
+                 #{} -> Options
+             end,
+    {ok, Peer, Node} = peer:start(Placed#{args => Args}),
+    {Peer, Node}.
 
 %% `More': of the application's configuration.
 -spec start_member(file:filename(), string(), [{atom(), term()}]) -> {Peer :: pid(), node()}.
 start_member(Dir, Name, More) ->
-    {ok, Peer, Member} = peer:start(#{name => Name, host => "127.0.0.1", longnames => true,
-                                      args => ["-setcookie", atom_to_list(erlang:get_cookie()),
-                                               "-pa", os:getenv("BENCH_EBIN")]}),
+    {Peer, Member} = start_beam(#{name => Name}),
     {ok, [Application]} = file:consult(os:getenv("BENCH_APPLICATION")),
     DataDir = filename:join(Dir, "member" ++ integer_to_list(erlang:unique_integer([positive]))),
     Environment = [{program, os:getenv("BENCH_RINGNODE")}, {data_dir, DataDir},

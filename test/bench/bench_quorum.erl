@@ -284,11 +284,10 @@ ring(Dir, Release, Settings, Size) ->
 -spec beam(#{ebin := string(), flags => [string()], env => [{string(), string()}], _ => _}) ->
           member().
 beam(#{ebin := Ebin} = Release) ->
-    Args = ["-setcookie", atom_to_list(erlang:get_cookie()), "-kernel", "logger_level", "none",
-            "-pa", Ebin, "-pz", os:getenv("BENCH_EBIN") | maps:get(flags, Release, [])],
-    {ok, Peer, Node} = peer:start(#{name => peer:random_name("quorum"), host => "127.0.0.1",
-                                    longnames => true, connection => standard_io, args => Args,
-                                    env => maps:get(env, Release, [])}),
+    Args = ["-kernel", "logger_level", "none", "-pa", Ebin | maps:get(flags, Release, [])],
+    {Peer, Node} = bench_member:start_beam(#{name => peer:random_name("quorum"),
+                                             connection => standard_io, args => Args,
+                                             env => maps:get(env, Release, [])}),
     true = net_kernel:hidden_connect_node(Node),
     {Peer, Node}.
 

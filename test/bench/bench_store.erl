@@ -107,13 +107,9 @@ ra(Dir, Paths) ->
 ra_paths() -> string:lexemes(os:getenv("RA_EBINS", ""), ":").
 
 beams(Paths) ->
-    Args = ["-setcookie", atom_to_list(erlang:get_cookie()), "-kernel", "logger_level", "error",
-            "-pa", os:getenv("BENCH_EBIN") | Paths],
-    [begin
-         {ok, Peer, Node} = peer:start(#{name => peer:random_name("store"), host => "127.0.0.1",
-                                         longnames => true, args => Args}),
-         {Peer, Node}
-     end || _ <- [1, 2, 3]].
+    Args = ["-kernel", "logger_level", "error", "-pa" | Paths],
+    [bench_member:start_beam(#{name => peer:random_name("store"), args => Args})
+     || _ <- [1, 2, 3]].
 
 spread(Nodes, Store, Leader) ->
     [erpc:call(lists:nth(1 + Id rem 3, Nodes), ?MODULE, start_server, [Store, Id, Leader])

@@ -80,6 +80,7 @@ class BeamServer : public BeamChild {
       else if (message.is_atom("idle")) await_idleness(context);
       else if (message == tuple(atom("$gen_cast"), atom("$passivate")))
         stop_reason_ = tuple(atom("shutdown"), atom("passivated"));
+      check_ledger(context);
     }
     if (stop_reason_) ledger_.save_erasures(ledger_.erasure_batch());
     advance(context);
@@ -139,7 +140,13 @@ class BeamServer : public BeamChild {
     ledger_.answer(from, ok_answer(reply));
   }
 
+  void check_ledger(ProcessContext& context) const {
+    if (const auto broken = ledger_.check_invariants())
+      context.log(LogLevel::error, std::string(*broken));
+  }
+
   void advance(ProcessContext& context) {
+    check_ledger(context);
     for (const ServerLedger::Reply& reply : ledger_.take_replies())
       context.reply(reply.from, reply.key ? ledger_.served(reply, context.self(), wall(context))
                                           : reply.result[1]);

@@ -216,6 +216,8 @@ class BeamPort : public Process {
   // ---- orders --------------------------------------------------------------------------------
 
   void take_effects(ProcessContext& context) {
+    if (const auto broken = program_->composition->check_invariants())
+      context.log(LogLevel::error, std::string(*broken));
     for (Effect& effect : program_->node->take_effects()) {
       if (auto* file = std::get_if<PersistFile>(&effect))
         context.persist(file->name, std::move(file->content));

@@ -309,6 +309,7 @@ void SimCluster::start(const std::string& name, const std::vector<std::string>& 
     spare.flags.period = 1;
     member.composition->define({atom(kSpare), std::move(spare)}).value();
   }
+  net_.check_after_each_input(name, [&member] { return member.composition->check_invariants(); });
   net_.start(name);
 }
 

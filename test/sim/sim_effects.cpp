@@ -121,6 +121,8 @@ void SimNetwork::perform_on_node(Event& event, Side& side, Machine& machine) {
 
 void SimNetwork::carry_out(Machine& machine) {
   const std::string name = machine.config.name;  // a copy: the machine may halt
+  if (const auto broken = machine.check_invariants ? machine.check_invariants() : std::nullopt)
+    logs_.push_back({name, LogLevel::error, std::string(*broken)});
   Effects effects = machine.node->take_effects();
   set_next(name, machine, machine.started ? machine.node->next_timeout() : std::nullopt);
   std::map<ConnectionId, std::size_t> batches;

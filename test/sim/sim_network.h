@@ -16,6 +16,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "cluster/crdt/broken_invariant.h"
 #include "event_queue.h"
 #include "otp/node/node.h"
 #include "sim_epmd.h"
@@ -116,6 +117,10 @@ class SimNetwork {
   void on_effect(std::function<void(const std::string& node, const Effect&)> observer) {
     observer_ = std::move(observer);
   }
+  // The node logs a broken invariant as an error, which fails the run.
+  void check_after_each_input(const std::string& name, std::function<BrokenInvariant()> check) {
+    nodes_.at(name).check_invariants = std::move(check);
+  }
   // The most SendBytes for one connection in one step. More than one would be a mistake.
   std::size_t largest_batch() const { return largest_batch_; }
 
@@ -158,6 +163,7 @@ class SimNetwork {
     std::optional<Instant> next;  // its next time-out
     bool started = false;
     std::unordered_map<ConnectionId, Place> sides;
+    std::function<BrokenInvariant()> check_invariants;
   };
   using Pair = std::pair<std::string, std::string>;
 

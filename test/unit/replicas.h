@@ -165,6 +165,7 @@ class Replicas {
       if (delay == Duration::zero()) enqueue({name, to}, encode(*message));
       else delayed_.emplace(now + delay, std::pair(Link(name, to), encode(*message)));
     }
+    EXPECT_EQ(at(name).outbox().check_invariants(), std::nullopt) << name;
   }
   void enqueue(const Link& link, const std::string& bytes) {
     if (links.contains(link)) links[link].push_back(bytes);

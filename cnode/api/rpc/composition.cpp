@@ -400,4 +400,10 @@ bool Composition::has_left_its_data() const {
   return impl_->nano_ring.forgets() && all.leave.data_left == DataLeft::with_others;
 }
 
+BrokenInvariant Composition::check_invariants() const {
+  const SupervisionState& all = *impl_->supervision.state();
+  if (const auto broken = all.stores.records.replica().outbox().check_invariants()) return broken;
+  return all.views.core() != nullptr ? all.views.core()->check_invariants() : std::nullopt;
+}
+
 }  // namespace supervisorring

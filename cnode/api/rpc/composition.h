@@ -9,6 +9,7 @@
 #include <memory>
 #include <vector>
 
+#include "cluster/crdt/broken_invariant.h"
 #include "cluster/gossip/membership.h"
 #include "cluster/member/requests.h"
 #include "cluster/member/resources.h"
@@ -100,6 +101,7 @@ class Composition {
   void record_fault(ProcessContext&, const ChildFault&, std::function<void(bool is_stored)> then);
   // The node has left for good, and a member that stays has all that it had stored.
   bool has_left_its_data() const;
+  BrokenInvariant check_invariants() const;
 
  private:
   struct Impl;

@@ -678,4 +678,26 @@ void Views::remove_voter(const Term& node) {
   renew();
 }
 
+BrokenInvariant Views::check_invariants() const {
+  if (view_ && view_->find(self_) == nullptr) return "a member has a view without itself";
+  if (view_ && view_->number > promised_) return "a view is newer than the last promise";
+  if (phase_ == Phase::none) return std::nullopt;
+
+  if (!view_) return "a member has a phase but no view";
+  if (promised_ > record_.reserved) return "a promised number is not reserved";
+  if (complete_ > view_->number) return "a member vouches for a view that it has not installed";
+  if (voters().exist() && view_->voters.exist() && record_.installed != view_->number)
+    return "a view with voters is not recorded";
+  if (phase_ != Phase::catching_up && phase_ != Phase::active) return std::nullopt;
+
+  const auto has_installed = [this](const auto& each) {
+    return each.second.number >= view_->number;
+  };
+  if (std::ranges::count_if(confirmed_, has_installed) < std::ssize(view_->members))
+    return "a view is in use before all its members have confirmed it";
+  if (phase_ == Phase::active && complete_ != view_->number)
+    return "a member is active before it has caught up";
+  return std::nullopt;
+}
+
 }  // namespace supervisorring

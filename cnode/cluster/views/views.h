@@ -28,6 +28,7 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/crdt/broken_invariant.h"
 #include "cluster/views/amendments.h"
 #include "cluster/views/autopilot.h"
 #include "cluster/views/candidates.h"
@@ -185,6 +186,7 @@ class Views {
   // Returns why the last proposal did not become a view, or "" if it did.
   const std::string& refusal() const { return refusal_; }
   ClusterClaim claim() const;
+  BrokenInvariant check_invariants() const;
 
  private:
   struct Prepare {

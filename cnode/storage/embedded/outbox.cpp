@@ -323,4 +323,26 @@ std::optional<Instant> Outbox::next_timeout() const {
   return unconfirmed_.front().at + kLagTime;
 }
 
+BrokenInvariant Outbox::check_invariants() const {
+  if (committed_ > last_) return "a write has committed before it was made";
+  if (!needing_sync_.empty() && needing_sync_.front() <= committed_)
+    return "a write that needs a sync has committed without one";
+  if (!gathered_.empty() && !gathered_since_) return "a gathered write would never be sent";
+  if (passed_ > round_) return "a barrier has passed before its message was sent";
+  if (!barriers_.empty() && barriers_.front().round <= passed_)
+    return "a barrier has passed while it still waits";
+
+  Round round = round_ - std::ssize(bursts_);
+  std::size_t bytes = 0;
+  for (const Burst& burst : bursts_) {
+    if (burst.facts.round != ++round) return "the rounds of the unsent messages have a gap";
+    bytes += burst.facts.bytes;
+  }
+  if (bytes != burst_bytes_) return "the bytes of the unsent messages are miscounted";
+
+  const auto is_spare = [](const auto& each) { return each.second.is_spare; };
+  if (!sparing_ && std::ranges::any_of(peers_.all, is_spare)) return "a spare would get no batch";
+  return std::nullopt;
+}
+
 }  // namespace supervisorring::store

@@ -15,6 +15,7 @@
 // later message and all that it had is here, as with Raft's ReadIndex.
 #pragma once
 
+#include "cluster/crdt/broken_invariant.h"
 #include "storage/embedded/group_commit.h"
 #include "storage/embedded/peers.h"
 
@@ -61,6 +62,7 @@ class Outbox {
   std::optional<Instant> unsynced_since() const;
   std::vector<Member> awaited() const;
   std::optional<Instant> next_timeout() const;
+  BrokenInvariant check_invariants() const;
 
  private:
   struct Burst {

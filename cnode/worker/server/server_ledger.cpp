@@ -380,4 +380,25 @@ ServerLedger::Deletion ServerLedger::deletion(WallMs now) const {
   return last_expiry() <= now ? Deletion::due : Deletion::pending;
 }
 
+BrokenInvariant ServerLedger::check_invariants() const {
+  if (!waiting_.empty() && unsaved_ != Unsaved::change) return "a reply waits for no write";
+  if (effects_.waiting > 0 && unsaved_ == Unsaved::nothing) return "an effect waits for no write";
+  if (!writing_ && (sent_ || effects_.writing > 0)) return "an open write holds no reply back";
+  if (sends_again_ && !sent_) return "a write that is over is to be sent again";
+
+  const auto is_put = [](const auto& edit) { return edit.second.has_value(); };
+  if (unsaved_ != Unsaved::change && std::ranges::any_of(message_edits_, is_put))
+    return "a new message or timer waits for no write";
+
+  std::size_t keys = 0;
+  for (const auto& [from, call] : open_) {
+    if (!call.key) continue;
+    ++keys;
+    const auto first = by_key_.find(*call.key);
+    if (first == by_key_.end() || first->second != from) return "a retry would miss its open call";
+  }
+  if (keys != by_key_.size()) return "a retry would wait for a call that is closed";
+  return std::nullopt;
+}
+
 }  // namespace supervisorring

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/crdt/broken_invariant.h"
 #include "cluster/member/store_result.h"
 #include "worker/rows/unsaved_rows.h"
 #include "worker/server/call_format.h"
@@ -110,6 +111,7 @@ class ServerLedger {
   bool has_unsaved_rows() const { return unsaved_rows_ != nullptr; }
   server::Fullness fullness() const;
   WallMs last_expiry() const { return requests_.last_expiry(); }
+  BrokenInvariant check_invariants() const;
 
  private:
   enum class Unsaved : std::uint8_t { nothing, activation, change };

@@ -133,6 +133,7 @@ class ViewMembers {
 
   void perform(char name) {
     Member& m = at(name);
+    EXPECT_EQ(m.core->check_invariants(), std::nullopt) << name;
     for (const views::Effect& effect : m.core->take_effects())
       std::visit([&](const auto& each) { perform(name, m, each); }, effect);
   }

@@ -57,6 +57,7 @@ class SlowStore {
 
   // The write of a candidate is answered first, and made at the latest before the next one.
   void advance() {
+    EXPECT_EQ(ledger_.check_invariants(), std::nullopt);
     if (unmade_) {
       if (is_open_ && below(3) == 0) answer(UnsavedRows::Made::later);
       else store_.write(*std::exchange(unmade_, std::nullopt));
@@ -69,6 +70,7 @@ class SlowStore {
   }
 
   void check_read() {
+    EXPECT_EQ(ledger_.check_invariants(), std::nullopt);
     const auto kind = below(2) == 0 ? RowsQuery::Kind::first : RowsQuery::Kind::last;
     RowsQuery query{kind,
                     {},

@@ -14,12 +14,17 @@ class LedgerOfAServer : public ::testing::Test {
   static ServerCall request(const Term& key) {
     return {Term(), ServerCall::Id{key, WallMs{60'000}, WallMs{60'000}}};
   }
+  void check() const { EXPECT_EQ(ledger.check_invariants(), std::nullopt); }
+  void TearDown() override { check(); }
   Admission serve(const Term& key) {
     const Term from = integer(++calls);
     const Admission admission = ledger.admit(from, request(key), now);
+    check();
     if (admission != Admission::fresh) return admission;
     ledger.step(from, Snapshot::of(integer(1), from), {});
+    check();
     ledger.answer(from, ok_answer(from));
+    check();
     return admission;
   }
   void serve_keys(int count) {
@@ -27,7 +32,9 @@ class LedgerOfAServer : public ::testing::Test {
   }
   ServerLedger::Write write() {
     const ServerLedger::Write taken = *ledger.take_write(now);
+    check();
     EXPECT_FALSE(ledger.written(StoreResult::ok()));
+    check();
     return taken;
   }
   static Term record_of(const ServerLedger::Write& write) {

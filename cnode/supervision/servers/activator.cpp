@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "cluster/member/server_write.h"
 #include "otp/supervisor/start_answer.h"
 #include "otp/term/answer.h"
 #include "otp/term/extent.h"
@@ -61,10 +62,10 @@ void reactivate(ProcessContext& context, const Term& supervisor, const std::opti
 
 // Takes the answer of Store::read(). A damaged record has none, so that it can be deleted.
 bool has_unsent_messages(const StoreResult& read) {
-  return read && read.value().is_tuple(2) &&
-         std::ranges::any_of(read.value()[1].elements(), [](const Term& side_row) {
-           return kind_of_row(side_row[0].bytes()) == RowKind::message;
-         });
+  if (!read || !read.value().is_tuple(2)) return false;
+  const auto is_message = [](const auto& row) { return kind_of_row(row.name) == RowKind::message; };
+  const auto rows = side_rows_in(read.value()[1]);
+  return rows && std::ranges::any_of(*rows, is_message);
 }
 
 // remove_child tries again after `restarting`.

@@ -29,10 +29,10 @@ erl +sbwt none +sbwtdcpu none +sbwtdio none -noshell -s ct_run script_start -s e
 echo "$suite: $(grep -a 'TEST COMPLETE' "$logs/output" | sed 's/.*COMPLETE, //') ($SECONDS s)"
 [ "$status" != 0 ] || exit 0
 
-tail -n 60 "$logs/output" | grep -avE '^(Updating|$)' | cut -c 1-400
-# In CI, this is all that remains of a failure.
+# In CI, this is all that remains of a failure. The reasons come first, since a long log gets cut.
 find "$logs" -name suite.log -exec awk '/^=/ { left = 0 } /^=result +failed/ { left = 40 }
   left-- > 0 { $1 = $1; print substr($0, 1, 400) }' {} +
+tail -n 60 "$logs/output" | grep -avE '^(Updating|$)' | cut -c 1-400
 find "$logs" -name suite.log -exec \
   awk '$1 == "=case" { name = $2 } /^=result +failed/ { print "FAILED: " name }' {} +
 echo "FAILED: $suite. Its logs are in _build/test/logs/$suite."

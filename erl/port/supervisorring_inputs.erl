@@ -291,10 +291,10 @@ due(#inputs{}) -> {within, 0}.
 waited(#inputs{urgent = false} = Inputs) -> Inputs#inputs{awaited = 0};
 waited(Inputs) -> Inputs.
 
-%% Writes what has gathered. Bytes is what a program that does not read has left.
--spec flush(inputs()) -> {ok, inputs()} | {over, Bytes :: pos_integer(), inputs()}.
+%% Writes what has gathered.
+-spec flush(inputs()) -> inputs().
 flush(#inputs{count = 0} = Inputs) ->
-    {ok, Inputs#inputs{urgent = false}};
+    Inputs#inputs{urgent = false};
 flush(#inputs{resources = Known} = Inputs) ->
     case supervisorring_resources:is_far_off(Known) of
         true -> write(report_resources(Inputs));
@@ -302,13 +302,8 @@ flush(#inputs{resources = Known} = Inputs) ->
     end.
 
 write(#inputs{port = Port, gathered = Gathered, unread = Unread} = Inputs) ->
-    Written = Inputs#inputs{gathered = [], count = 0},
-    case supervisorring_program:write(Port, lists:reverse(Gathered), Unread) of
-        {over, Bytes} ->
-            {over, Bytes, Written#inputs{unread = supervisorring_program:nothing_unread()}};
-        Unread1 ->
-            {ok, Written#inputs{unread = Unread1, urgent = false}}
-    end.
+    Inputs#inputs{gathered = [], count = 0, urgent = false,
+                  unread = supervisorring_program:write(Port, lists:reverse(Gathered), Unread)}.
 
 %% Tries again what the program did not take.
 -spec write_again(inputs()) -> inputs().

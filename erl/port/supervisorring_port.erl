@@ -563,13 +563,7 @@ flush(#state{inputs = Inputs} = State) ->
     end.
 
 write(#state{inputs = Inputs} = State) ->
-    case supervisorring_inputs:flush(Inputs) of
-        {ok, Flushed} ->
-            State#state{inputs = Flushed};
-        {over, Bytes, Flushed} ->
-            log(error, "the program has left ~b bytes unread: it is killed", [Bytes]),
-            kill(State#state{inputs = Flushed})
-    end.
+    State#state{inputs = supervisorring_inputs:flush(Inputs)}.
 
 %%
 

@@ -6,7 +6,7 @@
 -module(supervisorring_program).
 
 -export([open/0, has_stale_workers/0, close/2, await_exit/2, kill/1]).
--export([nothing_unread/0, write/3, write_again/2]).
+-export([nothing_unread/0, write/3, write_again/2, is_overloaded/0]).
 -export([short_lives/3, short_lives/0, back_off/1, describe/1, announce/1]).
 
 -type reason() :: {exit_status, integer()} | {cannot_start, file:filename_all(), term()}
@@ -22,8 +22,8 @@
 -define(FIRST_BACK_OFF_MS, 100).
 -define(MAX_BACK_OFF_MS, 5000).
 -define(WRITE_AGAIN_MS, 1).
-%% A program that does not read is killed after a second; this much does not come in that time.
--define(MAX_UNREAD, 268435456).
+%% Gossip waits behind what is unread, and a program takes some seconds to read this much.
+-define(MAX_UNREAD, (1 bsl 30)).
 %% A longer frame may be beyond what the program takes, which the inputs of it alone are not.
 -define(MAX_FRAME, 16777216).
 
@@ -31,6 +31,7 @@
 -spec open() -> {ok, port(), OsPid :: non_neg_integer(), process()} | {error, reason()}.
 open() ->
     supervisorring_port_state:set(workers, workers()),
+    supervisorring_port_state:set(overloaded, false),
     open(supervisorring_config:program()).
 
 open(Program) ->
@@ -91,9 +92,8 @@ nothing_unread() ->
 
 %% Writes these inputs in one frame, since a frame costs both sides a call to the system and a turn.
 %% The caller never waits: what the program does not take now is unread, and write_again/2 is due
-%% when the caller gets `write_again'. Bytes is what is unread when that is too much.
--spec write(port(), [supervisorring_protocol:event(), ...], unread()) ->
-          unread() | {over, Bytes :: pos_integer()}.
+%% when the caller gets `write_again'.
+-spec write(port(), [supervisorring_protocol:event(), ...], unread()) -> unread().
 write(Port, [Input], Unread) ->
     write_frame(Port, encode(Input), Unread);
 write(Port, Inputs, Unread) ->
@@ -102,9 +102,7 @@ write(Port, Inputs, Unread) ->
         Bytes when Bytes =< ?MAX_FRAME ->
             write_frame(Port, Frame, Unread);
         _TooLong ->
-            lists:foldl(fun(_Input, {over, _} = Over) -> Over;
-                           (Input, Acc) -> write_frame(Port, encode(Input), Acc)
-                        end, Unread, Inputs)
+            lists:foldl(fun(Input, Acc) -> write(Port, [Input], Acc) end, Unread, Inputs)
     end.
 
 %% Large binaries, such as saved states, are not copied.
@@ -112,12 +110,22 @@ encode(Term) ->
     erlang:term_to_iovec(Term, [{minor_version, 2}]).
 
 write_frame(Port, Frame, {Frames, Bytes}) ->
-    Sum = Bytes + iolist_size(Frame),
     case Bytes =:= 0 andalso command(Port, Frame) of
         true -> {Frames, Bytes};
-        false when Sum > ?MAX_UNREAD -> {over, Sum};
-        false -> Bytes =:= 0 andalso again(), {queue:in(Frame, Frames), Sum}
+        false ->
+            Bytes =:= 0 andalso again(),
+            {queue:in(Frame, Frames), add_unread(Bytes, iolist_size(Frame))}
     end.
+
+add_unread(Before, Bytes) ->
+    IsOver = Before + Bytes > ?MAX_UNREAD,
+    IsOver =:= (Before > ?MAX_UNREAD) orelse supervisorring_port_state:set(overloaded, IsOver),
+    Before + Bytes.
+
+%% Any process may ask whether the program is so far behind that large messages are refused.
+-spec is_overloaded() -> boolean().
+is_overloaded() ->
+    supervisorring_port_state:get(overloaded, false).
 
 %% Tries what is unread.
 -spec write_again(port() | undefined, unread()) -> unread().
@@ -125,7 +133,8 @@ write_again(Port, {Frames, Bytes} = Unread) ->
     case queue:peek(Frames) of
         {value, Frame} ->
             case command(Port, Frame) of
-                true -> write_again(Port, {queue:drop(Frames), Bytes - iolist_size(Frame)});
+                true ->
+                    write_again(Port, {queue:drop(Frames), add_unread(Bytes, -iolist_size(Frame))});
                 false -> again(), Unread
             end;
         empty ->

@@ -13,6 +13,8 @@
 
 %% The port takes frames of 128 MiB, and its heartbeats wait behind each.
 -define(MAX_MESSAGE, (127 * 1024 * 1024)).
+%% The program reads smaller messages as fast as they are written, and they leave little garbage.
+-define(LARGE_MESSAGE, 8192).
 
 -record(proxy, {key :: supervisorring_children:row_key(), parent :: pid(),
                 ending = none :: none | reference()}). % the program's owner is watched
@@ -66,6 +68,9 @@ handle({?ORDER, {stop, _Key, _Spec}}, Proxy) ->
     stop(Proxy);
 handle({'DOWN', Ending, process, _, _}, #proxy{ending = Ending} = Proxy) ->
     finish(shutdown, Proxy);
+handle({?ORDER, collect_garbage}, Proxy) ->
+    erlang:garbage_collect(),
+    Proxy;
 handle({?ORDER, _Late}, Proxy) ->
     Proxy;
 handle({'EXIT', Parent, Reason}, #proxy{parent = Parent} = Proxy) when Reason =/= normal ->
@@ -74,21 +79,38 @@ handle({'EXIT', From, Reason}, Proxy) ->
     supervisorring_inputs:report({exit, self(), From, Reason}),
     Proxy;
 handle(Message, Proxy) ->
-    case erlang:external_size(Message) > ?MAX_MESSAGE of
-        true -> refuse(Message, Proxy);
-        false -> pass_on(Message)
+    case erlang:external_size(Message) of
+        Bytes when Bytes < ?LARGE_MESSAGE ->
+            pass_on(Message);
+        Bytes ->
+            %% An idle process collects none. It is cheap once the earlier messages are gone.
+            self() ! {?ORDER, collect_garbage},
+            handle_large(Message, Bytes, Proxy)
     end,
     Proxy.
+
+handle_large(Message, Bytes, Proxy) when Bytes > ?MAX_MESSAGE ->
+    Why = <<"it is larger than ", (integer_to_binary(?MAX_MESSAGE))/binary, " bytes">>,
+    refuse(Message, {message_too_large, Why}, Why, Proxy);
+handle_large(Message, _Bytes, Proxy) ->
+    %% Any other message may be an answer that the child waits for.
+    case is_request(Message) andalso supervisorring_program:is_overloaded() of
+        true -> refuse(Message, {mailbox_full, self()}, "the port program is 1 GiB behind", Proxy);
+        false -> pass_on(Message)
+    end.
+
+is_request({'$gen_call', _From, _Request}) -> true;
+is_request({'$gen_cast', _Request}) -> true;
+is_request(_Other) -> false.
 
 emit(Event, Measurements, #proxy{key = Key}) ->
     supervisorring_emitter:server(Event, Measurements, {element(1, Key), element(2, Key)}).
 
 pass_on(Message) -> supervisorring_inputs:report({message, self(), Message}).
 
-refuse(Message, #proxy{key = Key}) ->
-    Why = <<"it is larger than ", (integer_to_binary(?MAX_MESSAGE))/binary, " bytes">>,
+refuse(Message, Reason, Why, #proxy{key = Key}) ->
     logger:warning("supervisorring: refused a message to the C++ child ~tP: ~ts", [Key, 10, Why]),
-    _ = [Alias ! {'DOWN', Alias, process, self(), {message_too_large, Why}}
+    _ = [Alias ! {'DOWN', Alias, process, self(), Reason}
          || {'$gen_call', {_, [alias | Alias]}, _} <- [Message]],
     ok.
 

@@ -70,17 +70,30 @@ lends(Node) ->
         supervisorring_places:knows_gate(Node) andalso supervisorring_liveness:is_known_up(Node).
 
 enqueue(Table, Name, Request, Deliver) ->
+    await_room(Table),
     put(?MODULE, used),
     Key = {self(), Name},
     _ = case ets:update_counter(Table, Key, {#queue.count, 1}, #queue{key = Key}) of
             1 ->
                 Callers = supervisorring_callers:own(),
-                New = spawn(fun() -> begin_to_carry(Table, Key, Callers, Deliver) end),
+                Carry = fun() -> begin_to_carry(Table, Key, Callers, Deliver) end,
+                New = supervisorring_cast_pacer:spawn_courier(Carry),
                 ets:update_element(Table, Key, {#queue.courier, New});
             _ -> true
         end,
     ets:lookup_element(Table, Key, #queue.courier) ! {?MODULE, Request},
     ok.
+
+%% The servers that the couriers activate need processes too.
+await_room(Table) ->
+    Most = erlang:system_info(process_limit) div 8,
+    case ets:info(Table, size) of
+        Couriers when is_integer(Couriers), Couriers >= Most ->
+            timer:sleep(10),
+            await_room(Table);
+        _ ->
+            ok
+    end.
 
 begin_to_carry(Table, {Caller, _Name} = Key, Callers, Deliver) ->
     put('$callers', Callers),

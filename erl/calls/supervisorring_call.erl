@@ -176,8 +176,10 @@ cast_by_gate(Sup, Id, Request) ->
     try
         deliver_cast(Cast)
     catch
-        exit:_NotNow ->
-            _ = spawn(fun() -> try cast_late(Sup, Id, Request) catch _:_TooLate -> ok end end),
+        exit:NotNow ->
+            %% A call would have failed by now, unless the child only has yet to start.
+            NotNow =:= not_now orelse supervisorring_outcomes:failed(Sup, Id, NotNow),
+            _ = spawn(fun() -> cast_late(Sup, Id, Request) end),
             ok
     end.
 
@@ -185,14 +187,21 @@ cast_by_gate(Sup, Id, Request) ->
 %% too late if the child starts on another member, after the requests that follow it.
 cast_late(Sup, Id, Request) ->
     Until = until(?CAST_TIMEOUT_MS),
-    deliver_cast(#request{sup = Sup, id = Id, what = {late, Request}, until = Until}).
+    try
+        deliver_cast(#request{sup = Sup, id = Id, what = {late, Request}, until = Until})
+    catch
+        _:TooLate ->
+            supervisorring_outcomes:failed(Sup, Id, TooLate),
+            supervisorring_casts:undelivered({Sup, Id}, TooLate)
+    end.
 
 %% Exits unless the cast has been delivered, or is dropped for good.
 deliver_cast(#request{sup = Sup, id = Id} = Cast) ->
     try
         supervisorring_last_calls:searching(fun() -> cast_to_known(Cast) end)
     catch
-        exit:{too_many_waiting_calls, _} ->
+        exit:{too_many_waiting_calls, _} = Exit ->
+            supervisorring_outcomes:failed(Sup, Id, Exit),
             logger:warning("supervisorring: a cast to ~tP of ~tp is dropped: too many wait for it",
                            [Id, 10, Sup]);
         exit:{noproc, {supervisorring, _, _}} ->
@@ -406,7 +415,8 @@ cast_at_gate(Node, #request{sup = Sup, id = Id, what = {_, Message}} = Request, 
     catch
         exit:{noproc, {gen_server, call, [Gate | _]}} -> WithoutGate(Request);
         %% It may have arrived.
-        exit:{_Reason, {gen_server, call, [Gate | _]}} -> ok
+        exit:{_Reason, {gen_server, call, [Gate | _]}} = Exit ->
+            supervisorring_outcomes:failed(Sup, Id, Exit)
     end.
 
 %% What a gate answered.
@@ -470,7 +480,8 @@ wait_at_owner(Owner, Message, #request{sup = Sup, id = Id} = Request) ->
             catch
                 exit:{noproc, _} -> exit(not_now);
                 %% It may have arrived.
-                exit:{_Reason, {gen_server, call, _}} -> ok
+                exit:{_Reason, {gen_server, call, _}} = Exit ->
+                    supervisorring_outcomes:failed(Sup, Id, Exit)
             end;
         true ->
             ok;

@@ -73,6 +73,7 @@ defmodule Chaos.Newcomers.Driver do
         # One that listens on the wrong address joins through its own connections.
         is_late and up?(plan, member) and not is_map(Cluster.status(member)) -> :ok
         is_late and has_given_reason?(member) -> :ok
+        is_late and configured_client?(member) -> :ok
         true -> Cluster.status(member)
       end
     end)
@@ -149,6 +150,10 @@ defmodule Chaos.Newcomers.Driver do
   defp has_given_reason?(member),
     do:
       File.read!("#{member}.log") =~ ~r/warning|error|ringnode:|^\S+ #{Member.node_name(member)}: /m
+
+  # The setting `members` asks for a client, so that node has nothing to complain of.
+  defp configured_client?(member),
+    do: match?({:ok, _}, Cluster.call(member, :application, :get_env, [:supervisorring, :members]))
 
   defp up?(plan, member) do
     Enum.all?(plan.residents, fn resident ->

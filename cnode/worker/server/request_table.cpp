@@ -174,7 +174,7 @@ std::pair<Bytes, store::SideRowEdits> RequestTable::take_write(WallMs now, std::
     }
     bytes = saved().encode();
   }
-  return {std::move(bytes), {std::exchange(erased_, {}), std::move(put)}};
+  return {std::move(bytes), store::SideRowEdits{std::exchange(erased_, {}), std::move(put)}};
 }
 
 bool RequestTable::drop_largest(store::SideRowEdits& edits) {

@@ -137,7 +137,8 @@ Term reg_of(const Term& value, std::int64_t at) {
 Term apply_to_reg(const Term& payload, const Term& operation, const Change& change) {
   const std::int64_t before = payload.at("ts").to_int64();
   if (operation.is_tagged("assign", 2))
-    return reg_of(operation[1], std::min(kMaxTimestamp, std::max(before + 1, change.wall.count())));
+    return reg_of(operation[1],
+                  std::min(kMaxTimestamp, std::max<std::int64_t>(before + 1, change.wall.count())));
   const auto at = operation.is_tagged("assign", 3) ? operation[2].as_int64() : std::nullopt;
   if (!at || *at > kMaxTimestamp)
     refuse_operation(operation, "{assign, Value} or {assign, Value, Timestamp}");

@@ -46,7 +46,8 @@ void MemoryDisk::write(Transaction transaction) {
     stored = std::move(row);
   }
   for (const StoredSideRow& row : transaction.side_rows) {
-    if (const auto old = side_rows_.extract(row.id)) due_.extract(due_row_of(old.mapped()));
+    // Another branch may have an equal entry, which erase() would remove too.
+    if (const auto old = side_rows_.extract(row.id)) (void)due_.extract(due_row_of(old.mapped()));
     if (row.sealed.empty()) continue;
     if (row.due != DueTime::never) due_.insert(due_row_of(row));
     side_rows_.emplace(row.id, row);

@@ -46,7 +46,7 @@ RetryPolicy policy_of(const Retry& retry) {
   if (retry.attempts < 1) throw std::invalid_argument("`attempts` has to be at least 1");
   const std::int64_t first = in_range(retry.backoff, 1, "backoff").count();
   return {std::min(retry.attempts, kMaxTimerMs), first,
-          std::max(first, in_range(retry.max_backoff, 1, "max_backoff").count())};
+          std::max<std::int64_t>(first, in_range(retry.max_backoff, 1, "max_backoff").count())};
 }
 
 }  // namespace

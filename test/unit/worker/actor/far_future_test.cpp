@@ -50,7 +50,7 @@ TEST(TheFarFuture, HasDurableTimers) {
     expect_timer_on(day, durable::after(day - floor<seconds>(system_clock::now())));
     expect_timer_on(day, durable::every(day - floor<seconds>(system_clock::now())));
   }
-  expect_timer_on(year(2262) / 4 / 11, durable::at(system_clock::time_point::max()));
+  expect_timer_on(year(2262) / 4 / 11, durable::at(sys_time<nanoseconds>::max()));
 }
 
 TEST(TheFarFuture, EndsWhereItDoesInErlang) {

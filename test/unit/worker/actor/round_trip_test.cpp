@@ -20,7 +20,7 @@ using std::optional;
 using std::string;
 using std::variant;
 using std::vector;
-using Nanos = chrono::system_clock::time_point;
+using Nanos = chrono::sys_time<chrono::nanoseconds>;
 
 enum class Odd : std::uint8_t { nil, undefined, ok };
 SR_ENUM(Odd, nil, undefined, ok);

@@ -15,7 +15,7 @@ write(Command, Sources) ->
     Json = iolist_to_binary(["[", lists:join(",\n ", [entry(Command, Each) || Each <- Sources]),
                              "]\n"]),
     _ = case file:read_file(?NAME) of
-            {ok, <<?START, _/binary>> = Old} when Old =/= Json -> file:write_file(?NAME, Json);
+            {ok, Old} when Old =/= Json -> is_ours(Old) andalso file:write_file(?NAME, Json);
             {error, enoent} -> file:write_file(?NAME, Json);
             _ -> ok
         end,
@@ -24,9 +24,12 @@ write(Command, Sources) ->
 -spec delete() -> ok.
 delete() ->
     case file:read_file(?NAME) of
-        {ok, <<?START, _/binary>>} -> _ = file:delete(?NAME), ok;
+        {ok, Json} -> _ = is_ours(Json) andalso file:delete(?NAME), ok;
         _ -> ok
     end.
+
+-spec is_ours(binary()) -> boolean().
+is_ours(Json) -> lists:prefix(?START, binary_to_list(Json)).
 
 -spec entry(supervisorring_command:t(), Source :: binary()) -> iolist().
 entry(Command, Source) ->

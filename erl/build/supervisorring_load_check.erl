@@ -13,7 +13,7 @@ check(Program, Libraries) ->
     case supervisorring_command:run([Program, "workers", "--" | Libraries]) of
         {0, Output} ->
             Lines = binary:split(Output, <<"\n">>, [global]),
-            {ok, [[Line, "\n"] || <<"warning: ", _/binary>> = Line <- Lines]};
+            {ok, [["warning: ", Text, "\n"] || <<"warning: ", Text/binary>> <- Lines]};
         {Status, Output} when Status > 128 ->
             {error, ["the C++ workers crash or hang while they are loaded (signal ",
                      integer_to_list(Status - 128), ")\n", Output]};

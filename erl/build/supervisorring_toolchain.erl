@@ -91,9 +91,16 @@ variable(Name) -> words(supervisorring_command:bytes(os:getenv(Name, ""))).
 %% A single string may have many flags, as pkg-config prints them. In a list, each is one argument.
 -spec flags(unicode:chardata() | [unicode:chardata()]) -> [binary()].
 flags(Value) when is_binary(Value); is_integer(hd(Value)) ->
-    words(<<_/binary>> = unicode:characters_to_binary(Value));
+    words(utf8(Value));
 flags(Values) ->
-    [<<_/binary>> = unicode:characters_to_binary(Value) || Value <- Values].
+    lists:map(fun utf8/1, Values).
+
+-spec utf8(unicode:chardata()) -> binary().
+utf8(Flag) ->
+    case unicode:characters_to_binary(Flag) of
+        Bytes when is_binary(Bytes) -> Bytes;
+        _ -> fail(io_lib:format("the flag ~w is not valid UTF-8", [Flag]))
+    end.
 
 %% As in a shell, quotes and a backslash protect blanks.
 -spec words(binary()) -> [binary()].

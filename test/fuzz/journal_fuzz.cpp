@@ -25,7 +25,7 @@ static Transaction sample(std::int64_t number) {
   record.seen.raise(dot);
   record.position = Position{number};
   return {{to_row(record)},
-          {to_stored(record.key, dot, {"timer", DueTime{number}, "t"})},
+          {to_stored(Branch::of(record.key, dot), {"timer", DueTime{number}, "t"})},
           encode_header({CopyState::whole, record.seen})};
 }
 

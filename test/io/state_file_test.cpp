@@ -44,7 +44,7 @@ class StatesOnDisk : public ::testing::Test {
         replica->write({.key = key(id), .state = {{Epoch{1025}, 1, value}}, .edits = edits}, {}));
   }
   Term get(const Term& id) {
-    const store::Record record = replica->load(*replica->find(key(id)));
+    const store::Record record = replica->load(*replica->find(key(id)), store::Loads::all_rows);
     if (record.is_damaged()) return atom("damaged");
     if (record.versions.empty()) return atom("absent");
     return decode_whole(*record.versions[0].value->bytes).value();
@@ -96,7 +96,9 @@ TEST_F(StatesOnDisk, AreReadAgainWithTheirSideRows) {
   open();
   EXPECT_EQ(get(integer(1)), large);
   EXPECT_EQ(get(integer(2)), atom("absent"));
-  EXPECT_EQ(*replica->load(*replica->find(key(integer(1)))).versions[0].side_rows.all,
+  EXPECT_EQ(*replica->load(*replica->find(key(integer(1))), store::Loads::all_rows)
+                 .versions[0]
+                 .side_rows.all,
             (std::vector{reply, timer}));
   EXPECT_EQ(replica->due(timer.due, {}, 9).value(),
             (std::vector{store::DueRow{timer.due, key(integer(1)), "timer"}}));

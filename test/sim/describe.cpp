@@ -11,8 +11,8 @@ namespace {
 constexpr std::size_t kWidth = 110;  // of a printed message
 
 std::string describe_records(BytesView bytes) {
-  static constexpr const char* kNames[] = {"status", "changes", "ack", "fetch",
-                                           "page",   "repair",  "copy"};
+  static constexpr const char* kNames[] = {"status", "changes", "ack",   "fetch",      "page",
+                                           "repair", "copy",    "offer", "fetch rows", "rows"};
   const store::Message message = store::decode_message(bytes).value();
   std::string text = std::string("records ") + kNames[message.index()];
   if (const auto* changes = std::get_if<store::Changes>(&message))

@@ -271,9 +271,14 @@ CompositionConfig SimCluster::configure(const std::string& name,
   if (states) states->open();
   if (states && states->has_set_aside()) composition.damaged_states = kStatesSetAside;
   if (children) composition.children = children->rows();
-  // Small enough for a run to have deltas, evictions and collected tombstones.
-  composition.store_limits = {
-      .page_records = 64, .segment_length = 16, .cache_bytes = 20'000, .ticks_per_age = 20};
+  // Small enough for a run to have deltas, evictions, collected tombstones and rows in pages.
+  composition.store_limits = {.page_records = 64,
+                              .page_rows = 8,
+                              .few_row_bytes = 256,
+                              .edit_log_bytes = 100'000,
+                              .segment_length = 16,
+                              .cache_bytes = 20'000,
+                              .ticks_per_age = 20};
   composition.options.list_sync = options_.list_sync.has_value() || options_.sync;
   composition.states_sync = options_.sync;
   composition.options.cluster_size = static_cast<unsigned>(options_.cluster_size);

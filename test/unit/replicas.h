@@ -18,9 +18,24 @@ struct SlowDisk : MemoryDisk {
   std::deque<Transaction> under_way;
   bool hangs = false, fails = false;
   Duration takes{}, spent{};
+  std::size_t side_rows_read = 0;
 
   bool is_durable() const override { return true; }
   void write(Transaction transaction) override { under_way.push_back(std::move(transaction)); }
+  void side_rows_from(const SideRowId& id, const Visit<StoredSideRow>& visit) override {
+    MemoryDisk::side_rows_from(id, [&](StoredSideRow&& row) {
+      ++side_rows_read;
+      return visit(std::move(row));
+    });
+  }
+  std::vector<StoredSideRow> side_rows() {
+    std::vector<StoredSideRow> all;
+    MemoryDisk::side_rows_from({}, [&](StoredSideRow&& row) {
+      all.push_back(std::move(row));
+      return true;
+    });
+    return all;
+  }
   void damage(const Key& key, const std::function<void(Row&)>& change) {
     Row found;
     rows_from(key, [&](Row&& row) {
@@ -39,7 +54,8 @@ class Replicas {
     SlowDisk disk;
     std::unique_ptr<Replica> replica;
     bool hangs = false;
-    std::size_t records_received = 0;
+    std::size_t records_received = 0, bytes_received = 0;
+    Protocol protocol = Protocol::paged_rows;
   };
   using Link = std::pair<Member, Member>;
 
@@ -67,8 +83,9 @@ class Replicas {
     if (a == b || links.contains({a, b}) || !nodes[a].replica || !nodes[b].replica) return;
     links[{a, b}];
     links[{b, a}];
-    at(a).connected(b);
-    at(b).connected(a);
+    const Protocol protocol = std::min(nodes[a].protocol, nodes[b].protocol);
+    at(a).connected(b, protocol);
+    at(b).connected(a, protocol);
   }
   void disconnect(const Member& a, const Member& b) {
     if (!links.contains({a, b})) return;
@@ -106,6 +123,10 @@ class Replicas {
     if (!old->versions.empty()) write.base = old->versions[0].dot;
     return at(by).write(std::move(write), now).value();
   }
+  Sequence put_draft(const Member& by, const HeldRowsPtr& draft, const std::string& value) {
+    const Write::State state{Epoch{1}, 1, Value::of(value)};
+    return at(by).write({.key = draft->key, .state = state, .draft = draft}, now).value();
+  }
   void erase(const Member& by, const std::string& name) { at(by).write({{name, ""}}, now).value(); }
   void fill(const Member& by, int count) {
     for (int i = 0; i < count; ++i) put(by, "k" + std::to_string(i), std::to_string(i));
@@ -114,7 +135,7 @@ class Replicas {
 
   // Returns the values of a key with their side rows, as in "one[a=1]|two".
   std::string get(const Member& by, const std::string& name) {
-    const Record record = at(by).load(*at(by).find({name, ""}));
+    const Record record = at(by).load(*at(by).find({name, ""}), Loads::all_rows);
     if (record.is_damaged()) return "damaged";
     std::string text;
     for (const Version& version : record.versions) {
@@ -174,6 +195,7 @@ class Replicas {
     Node& to = nodes[link.second];
     if (to.hangs || stalled.contains(link)) return;
     for (const std::string& bytes : std::exchange(messages, {})) {
+      to.bytes_received += bytes.size();
       Message message = decode_message(bytes).value();
       if (const auto* page = std::get_if<Page>(&message))
         to.records_received += page->records.size();

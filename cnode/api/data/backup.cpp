@@ -8,7 +8,7 @@
 #include "cluster/gossip/ring_message.h"
 #include "cluster/member/nano_ring.h"
 #include "otp/term/answer.h"
-#include "storage/interface/backup_record.h"
+#include "storage/interface/record_pieces.h"
 #include "supervision/timers/dispatcher.h"
 
 namespace supervisorring {
@@ -48,7 +48,8 @@ void open_while_held(ProcessContext& context, BackupSteps& steps, const RpcDone&
   steps.ask_all(context, BackupStep::hold, hold,
                 [&steps, finish, opened](ProcessContext& in, const Term& missing) {
                   if (missing.is_nil())
-                    steps.parts().stores.store.open_snapshot(in, Store::Reads::committed, opened);
+                    steps.parts().stores.store.exports().open_snapshot(
+                        in, Exports::Reads::committed, opened);
                   else finish(in, try_again(to_text(missing) + " does not answer"));
                 });
 }
@@ -70,19 +71,19 @@ void rehearse_hold(ProcessContext& context, BackupSteps& steps, const RpcDone& d
 void open_snapshot(ProcessContext& context, BackupSteps& steps, bool may_be_stale,
                    const RpcDone& done) {
   const BackupParts& parts = steps.parts();
-  const auto open = [&](Store::Reads reads, const char* kind) {
-    parts.stores.store.open_snapshot(context, reads,
-                                     [kind, done](ProcessContext&, const StoreResult& result) {
-                                       done(snapshot_answer(result, kind));
-                                     });
+  const auto open = [&](Exports::Reads reads, const char* kind) {
+    parts.stores.store.exports().open_snapshot(
+        context, reads, [kind, done](ProcessContext&, const StoreResult& result) {
+          done(snapshot_answer(result, kind));
+        });
   };
   if (!parts.stores.database && !parts.views.has_older_members()) {
     if (parts.ring.minority() || (may_be_stale && !parts.views.is_active()))
-      return open(Store::Reads::local, "stale");
+      return open(Exports::Reads::local, "stale");
     if (!parts.views.is_active()) return done(try_again("the node is in no view"));
     if (parts.stores.records.may_lag()) return rehearse_hold(context, steps, done);
   }
-  open(Store::Reads::committed, "consistent");
+  open(Exports::Reads::committed, "consistent");
 }
 
 BackupSteps::Done when_taken(const char* otherwise, const RpcDone& done) {
@@ -132,16 +133,34 @@ void take_restore_step(ProcessContext& context, BackupSteps& steps, const Term& 
 }
 
 // The epoch at the end is also above those that the members may be giving out in their views.
-void export_records(ProcessContext& context, const BackupParts& parts, const Term& cursor,
-                    const RpcDone& done) {
-  parts.stores.store.export_page(
-      context, cursor, [parts, done](ProcessContext&, const StoreResult& result) {
+void export_pieces(ProcessContext& context, const BackupParts& parts, const Term& cursor,
+                   const TermAnswer& then) {
+  parts.stores.store.exports().export_page(
+      context, cursor, [parts, then](ProcessContext& in, const StoreResult& result) {
         const Term page = result.to_term();
-        if (!result || !page[2].is_tagged("done", 2)) return done(page);
+        if (!result || !page[2].is_tagged("done", 2)) return then(in, page);
         const Epoch epoch =
             std::max(Epoch{page[2][1].to_int64()}, first_epoch(parts.views.promised() + 1));
-        done(tuple(page[0], page[1], tuple(atom("done"), to_term(epoch)), page[3], page[4]));
+        then(in, tuple(page[0], page[1], tuple(atom("done"), to_term(epoch)), page[3], page[4]));
       });
+}
+
+struct JoinedPage {
+  PieceJoiner joiner;
+  std::vector<Term> records;
+};
+
+// The commands of release 0.7 expect whole records.
+void export_records(ProcessContext& context, const BackupParts& parts, const Term& cursor,
+                    const std::shared_ptr<JoinedPage>& joined, const RpcDone& done) {
+  export_pieces(context, parts, cursor, [=](ProcessContext& in, const Term& page) {
+    if (!page.is_tagged("ok", 5)) return done(page);
+    const Term &entries = page[1], &next = page[2];
+    if (const auto error = joined->joiner.join(entries, joined->records))
+      return done(not_done(error->text));
+    if (joined->joiner.is_amid_record()) return export_records(in, parts, next, joined, done);
+    done(tuple(page[0], Term::list(std::move(joined->records)), next, page[3], page[4]));
+  });
 }
 
 void reserve_epochs(ProcessContext& context, const BackupParts& parts, const Term& number,
@@ -149,12 +168,12 @@ void reserve_epochs(ProcessContext& context, const BackupParts& parts, const Ter
   const Epoch epoch{number.as_int64().value_or(-1)};
   if (!may_be_reserved(epoch))
     return done(not_done("expected an epoch, got " + to_text(number, 100)));
-  parts.stores.store.reserve_epochs(context, epoch, answer_as_term(to_operator(done)));
+  parts.stores.store.imports().reserve_epochs(context, epoch, answer_as_term(to_operator(done)));
 }
 
 struct PageImport {
   std::vector<BackupRecord> records;
-  Store::Overwrite overwrite;
+  Imports::Overwrite overwrite;
   RpcDone done;
   bool is_paused;  // The command of release 0.4 does not ask for that.
   std::size_t next = 0;
@@ -164,7 +183,8 @@ struct PageImport {
 void import_rest(ProcessContext& context, const BackupParts& parts,
                  const std::shared_ptr<PageImport>& page) {
   std::span<const BackupRecord> slice = std::span(page->records).subspan(page->next);
-  slice = slice.first(std::min(slice.size(), parts.stores.store.max_records_per_import()));
+  slice =
+      slice.first(std::min(slice.size(), parts.stores.store.imports().max_records_per_import()));
   page->next += slice.size();
   if (!page->is_paused) parts.dispatcher.restoring(context, slice);
   const auto imported = [parts, page](ProcessContext& in, const StoreResult& result) {
@@ -173,7 +193,7 @@ void import_rest(ProcessContext& context, const BackupParts& parts,
     if (page->next < page->records.size()) import_rest(in, parts, page);
     else page->done(ok_answer(integer(page->skipped)));
   };
-  parts.stores.store.import(context, slice, page->overwrite, imported);
+  parts.stores.store.imports().import(context, slice, page->overwrite, imported);
 }
 
 void import_records(ProcessContext& context, BackupSteps& steps, const Term& terms, bool overwrite,
@@ -186,14 +206,36 @@ void import_records(ProcessContext& context, BackupSteps& steps, const Term& ter
     if (!record) return done(not_done(record.error()));
     records.push_back(std::move(record).value());
   }
-  PageImport page{std::move(records), Store::Overwrite{overwrite}, done, parts.pause.is_set()};
+  PageImport page{std::move(records), Imports::Overwrite{overwrite}, done, parts.pause.is_set()};
   import_rest(context, parts, std::make_shared<PageImport>(std::move(page)));
+}
+
+void begin_import(ProcessContext& context, const BackupParts& parts, const Term& request,
+                  const RpcDone& done) {
+  if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
+  const Imports::ImportId id{request[1].as_int64().value_or(0)};
+  const Result<BackupRecord> state = read_backup_record(request[2]);
+  const Imports::Overwrite overwrite{request[3].is_atom("true")};
+
+  if (!state) return done(not_done(state.error()));
+  if (state->kind != BackupRecord::Kind::state || !state->side_rows.empty())
+    return done(not_done("expected a state without side rows"));
+  parts.stores.store.imports().begin_import(context, id, *state, overwrite,
+                                            answer_as_term(to_operator(done)));
+}
+
+void import_rows(ProcessContext& context, const BackupParts& parts, const Term& request,
+                 const RpcDone& done) {
+  const Imports::ImportId id{request[1].as_int64().value_or(0)};
+  const Result<store::RowsPage> page = read_rows_piece(request[2]);
+  if (!page) return done(not_done(page.error()));
+  parts.stores.store.imports().import_rows(context, id, *page, answer_as_term(to_operator(done)));
 }
 
 void erase_states(ProcessContext& context, const BackupParts& parts, const Term& keys,
                   const RpcDone& done) {
   if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
-  PageImport page{{}, Store::Overwrite::yes, done, true};
+  PageImport page{{}, Imports::Overwrite::yes, done, true};
   for (const Term& key : keys.elements()) {
     if (!stored_key(key)) return done(not_done("expected a key, got " + to_text(key, 200)));
     page.records.push_back(
@@ -252,7 +294,15 @@ void serve_store_request(ProcessContext& context, BackupSteps& steps, const Term
   if (request.is_tagged("snapshot", 2))
     return open_snapshot(context, steps, request[1].is_atom("true"), done);
   if (request.is_tagged("restore", 2)) return take_restore_step(context, steps, request[1], done);
-  if (request.is_tagged("export", 2)) return export_records(context, parts, request[1], done);
+  if (request.is_tagged("export", 2))
+    return export_records(context, parts, request[1], std::make_shared<JoinedPage>(), done);
+  if (request.is_tagged("export_pieces", 2))
+    return export_pieces(context, parts, request[1], to_operator(done));
+  if (request.is_tagged("snapshot", 3))
+    return parts.stores.store.exports().open_state(context, {request[1], request[2]},
+                                                   answer_as_term(to_operator(done)));
+  if (request.is_tagged("begin_import", 4)) return begin_import(context, parts, request, done);
+  if (request.is_tagged("import_rows", 3)) return import_rows(context, parts, request, done);
   if (request.is_tagged("reserve", 2)) return reserve_epochs(context, parts, request[1], done);
   if (request.is_tagged("import", 3) && request[1].is_proper_list())
     return import_records(context, steps, request[1], request[2].is_atom("true"), done);

@@ -3,15 +3,19 @@
 //   {snapshot, MayBeStale}         {ok, Cursor, consistent | stale}
 //   {export, start | Cursor}       {ok, [Record], Cursor | {done, Epoch}, Done, Total}
 //   {export, keys}                 as `start`, but each state is {state, Key}, also a damaged one
+//   {export_pieces, _}             the same, with the pieces of storage/interface/record_pieces.h
+//   {snapshot, Supervisor, Id}     {ok, Cursor} for that state alone, for `ringnode export`
 //   {reserve, Epoch}               ok once all later epochs are above it, and until then `wait`
 //   {restore, pause | resume}      ok once all members have stopped or resumed their deliveries
 //   {restore, {stop_servers, Of}}  ok once they begin to stop. Of is [], [Sup] or [Sup, Id]
 //   {import, [Record], Overwrite}  {ok, Skipped} once the members have acknowledged the others
-//   {erase, [Key]}                 the same. These states are removed, as if by an overwrite
+//   {begin_import, Number, Record, Overwrite}    ok or skipped. The record has no side rows
+//   {import_rows, Number, Piece}   the same. The last piece writes the state
+//   {erase, [Key]}                 as `import`. These states are removed, as if by an overwrite
 //   {deliveries, pause | resume}   ok, see api/data/delivery_pause.h
 //   {restore, quiet}               ok once that pause has taken effect on all members
 //   {read, Supervisor, Id}         as Store::read(), for `ringnode show`
-//   {read_with_rows, Supervisor, Id}    the same with the lazy rows, for `ringnode export`
+//   {read_with_rows, Supervisor, Id}    the same with the lazy rows
 //   {delete, Supervisor, Id}       ok, for a child of a supervisor that no member runs
 //   {delete_all, Supervisor, [Id]} the same for all of them, or `runs` if a member may run it
 //   {messages, Supervisor, _}      see api/data/message_requests.h
@@ -22,8 +26,8 @@
 //   {remove, Node}                 ok. The node is no member and no voter, without a quorum
 //
 // storage/interface/backup_record.h has the formats of a Record. All states come first. Any answer
-// may be {error, Text}. `snapshot`, `restore` and `delete_all` may answer {wait, Text}, and are
-// then repeated.
+// may be {error, Text}. `snapshot`, `begin_import`, `restore` and `delete_all` may answer
+// {wait, Text}, and can then be repeated.
 #pragma once
 
 #include "cluster/gossip/ring_view.h"

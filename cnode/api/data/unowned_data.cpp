@@ -148,7 +148,7 @@ void UnownedData::edit_messages(ProcessContext& context, const ChildKey& child,
       if (!reply.is_atom("done")) return then(in, reply);
       table.commit();
       const BackupRecord record = with_rows_of(table, child, read.value());
-      stores_.store.import(in, {&record, 1}, Store::Overwrite::yes, written);
+      stores_.store.imports().import(in, {&record, 1}, Imports::Overwrite::yes, written);
     } catch (const BadTerm& error) { written(in, StoreResult::permanent(error.what())); }
   };
   // The import replaces all side rows.

@@ -44,6 +44,7 @@ void ClusterMerge::tick(ProcessContext& context) {
     tell(context, each.first, each.second.message);
     return true;
   });
+  rows_.tick(context);
   for (const auto& [node, body] : std::exchange(postponed_, {}))
     (void)handle_offer(context, node, body);  // It has been decoded before.
   const Instant now = context.time().now;
@@ -52,6 +53,7 @@ void ClusterMerge::tick(ProcessContext& context) {
   if (phase_ == Phase::erases) return;
   const auto older = views_.older_cluster();
   if (!older) {
+    rows_.lend({});
     if (std::exchange(phase_, Phase::apart) != Phase::apart) views_.set_yielding(context, false);
     return;
   }
@@ -90,7 +92,7 @@ void ClusterMerge::offer(ProcessContext& context) {
   offer_ = context.make_ref();
   const auto older = views_.older_cluster();
   if (!older || older->cluster != older_) return;
-  auto page = states_.read_page(from_);
+  auto page = states_.read_page(from_, records_.protocol_of(older->member));
   if (!page) return context.log(LogLevel::error, "cannot hand over the states: " + page.error());
   std::erase_if(page->records, [&](const store::Record& record) {
     if (!record.is_damaged()) return false;
@@ -98,6 +100,7 @@ void ClusterMerge::offer(ProcessContext& context) {
     has_damage_ = true;
     return true;
   });
+  rows_.lend(*page);
   next_ = page->is_last ? std::nullopt : std::optional(page->next);
   if (page->is_last && !has_damage_) page->clock = records_.replica().clock();
   tell(context, older->member,
@@ -135,8 +138,17 @@ Result<bool> ClusterMerge::handle_offer(ProcessContext& context, const Term& nod
   if (own.stage != ClusterClaim::Stage::serves || own.cluster >= theirs) return true;
   const Term receipt = tuple(atom("foreign_states_taken"), body[1]);
   const bool is_last = page->is_last;
+  const bool has_rows = std::ranges::any_of(page->records, store::has_rows_apart);
+  if (has_rows && std::exchange(takes_rows_, true)) {
+    postponed_[node] = body;
+    return true;
+  }
+
   states_.take(context, theirs, std::move(*page),
+               std::bind_front(&ForeignRows::source, &rows_, node),
                [=, this](ProcessContext& in, const Term& result) {
+                 if (has_rows) takes_rows_ = false;
+                 if (intake_ && result.is_atom("ok")) intake_->since = in.time().now;
                  if (result.is_atom("wait")) postponed_[node] = body;
                  else if (!result.is_atom("ok"))
                    in.log(LogLevel::warning,
@@ -150,6 +162,10 @@ Result<bool> ClusterMerge::handle_offer(ProcessContext& context, const Term& nod
 std::optional<Result<bool>> ClusterMerge::handle(ProcessContext& context, const Term& node,
                                                  const Term& body) {
   if (body.is_tagged("foreign_states", 4)) return handle_offer(context, node, body);
+  if (body.is_tagged("foreign_rows", 2)) {
+    offered_at_ = context.time().now;
+    return rows_.handle(context, node, body[1]);
+  }
   if (!body.is_tagged("foreign_states_taken", 2)) return std::nullopt;
   if (phase_ == Phase::offers && body[1] == offer_) handle_taken(context);
   return Result<bool>(true);

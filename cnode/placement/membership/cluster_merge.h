@@ -14,6 +14,7 @@
 // There is one for each node. It runs in the peer process.
 #pragma once
 
+#include "placement/membership/foreign_rows.h"
 #include "placement/membership/view_driver.h"
 #include "storage/checkpoints/foreign_states.h"
 
@@ -44,7 +45,7 @@ class ClusterMerge final : public PeerTopic {
   };
   // The time in which members of younger clusters yield to this one.
   struct Intake {
-    Instant since;
+    Instant since;     // its beginning, or the last page that was taken
     store::Clock own;  // This cluster had these states before.
   };
 
@@ -60,6 +61,7 @@ class ClusterMerge final : public PeerTopic {
   ReplicaDriver& records_;
   const PostBox& peer_box_;
   ForeignStates states_;
+  ForeignRows rows_{records_, peer_box_};
 
   Phase phase_ = Phase::apart;
   ClusterId older_ = ClusterId::none;
@@ -70,7 +72,9 @@ class ClusterMerge final : public PeerTopic {
   std::optional<Intake> intake_;
   bool has_damage_ = false;
   std::map<Term, Receipt, Precedes> receipts_;
-  std::map<Term, Term, Precedes> postponed_;  // offers that wait for a higher view, by their nodes
+  // The members of a cluster offer the same rows, so one page with rows apart is taken at a time.
+  bool takes_rows_ = false;
+  std::map<Term, Term, Precedes> postponed_;  // offers that wait for that or for a higher view
 };
 
 }  // namespace supervisorring

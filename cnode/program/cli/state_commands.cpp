@@ -9,6 +9,7 @@
 #include "program/cli/admin_client.h"
 #include "program/cli/command_files.h"
 #include "program/cli/export_json.h"
+#include "program/cli/store_client.h"
 #include "storage/interface/store.h"
 #include "supervisorring/external_format.h"
 #include "worker/rows/row_format.h"
@@ -19,6 +20,8 @@ namespace {
 
 constexpr std::size_t kShownTermBytes = 8U << 20;
 constexpr int kAttemptsForPage = 4;
+// Each row counts as at least 256 bytes.
+constexpr std::int64_t kRowBytesOfPage = 256 << 10;
 
 // A later page is asked for again on a new connection. The cluster may be in a failover, or the
 // node has closed the connection while the reader of a pipe has kept this command waiting.
@@ -88,9 +91,9 @@ Result<std::string> export_line(const AdminOptions& options, const Term& supervi
 
   if (saved && *saved && (*saved)->row_bytes > 0) {
     try {
-      EiClient client = admin::client_for(options, supervisor);
-      const Term request = tuple(atom("read_with_rows"), supervisor, id);
-      const Term whole = admin::ask_node(client, options, "store", {request})[1];
+      std::ostream no_progress(nullptr);
+      const Term whole = StoreClient(options, no_progress, admin::client_for(options, supervisor))
+                             .read_with_rows(supervisor, id, (*saved)->row_bytes > kRowBytesOfPage);
       if (whole.is_nil()) return std::string();
       saved = stored_state_in(whole[0]);
       rows = json_of_rows(side_rows_in(whole[1]).value());

@@ -1,10 +1,11 @@
 #include "program/cli/store_client.h"
 
 #include <ostream>
+#include <random>
 #include <thread>
 
 #include "cluster/views/view.h"
-#include "storage/interface/backup_record.h"
+#include "storage/interface/record_pieces.h"
 
 namespace supervisorring {
 namespace {
@@ -43,12 +44,46 @@ Term StoreClient::complete(const Term& request) {
 }
 
 // The node gives up first, so that no import takes effect after the command has ended.
+Term StoreClient::ask_to_import(const Term& request) {
+  return ask(request,
+             patience() + std::chrono::ceil<std::chrono::milliseconds>(kLargeImportTimeout));
+}
+
+Term StoreClient::import_in_pieces(const Term& record, bool overwrites) {
+  Result<BackupRecord> state = read_backup_record(record);
+  if (!state) throw admin::Refusal{ExitStatus::bad_input, state.error()};
+  const std::vector<store::RowsPage> pages = split_rows(*state);
+
+  std::random_device random;
+  const Term id = integer(std::uniform_int_distribution<std::int64_t>()(random));
+  Term answer = ask(tuple(atom("begin_import"), id, to_term(*state), Term::boolean(overwrites)));
+  for (const store::RowsPage& page : pages)
+    if (answer.is_atom("ok"))
+      answer = ask_to_import(tuple(atom("import_rows"), id, rows_piece(page)));
+  return answer;
+}
+
 std::size_t StoreClient::import(const Term& records, bool overwrites) {
-  const auto timeout = std::chrono::ceil<std::chrono::milliseconds>(kLargeImportTimeout);
+  std::size_t skipped = 0;
+  std::vector<Term> whole;
+  for (const Term& record : records.elements()) {
+    const Term answer =
+        needs_pieces(record) && knows_pieces() ? import_in_pieces(record, overwrites) : Term();
+    // With PostgreSQL, a backup may be using the connection that pieces need.
+    if (answer.is_nil() || answer.is_tagged("wait", 2)) whole.push_back(record);
+    else if (answer.is_atom("skipped")) ++skipped;
+  }
+
   const Term answer =
-      ask(tuple(atom("import"), records, Term::boolean(overwrites)), patience() + timeout);
-  if (!answer.is_tagged("ok", 2)) return 0;
-  return static_cast<std::size_t>(answer[1].as_int64().value_or(0));
+      ask_to_import(tuple(atom("import"), Term::list(std::move(whole)), Term::boolean(overwrites)));
+  if (!answer.is_tagged("ok", 2)) return skipped;
+  return skipped + static_cast<std::size_t>(answer[1].as_int64().value_or(0));
+}
+
+// Release 0.7 does not.
+bool StoreClient::knows_pieces() {
+  if (!knows_pieces_) knows_pieces_ = knows(tuple(atom("export_pieces"), Term()));
+  return *knows_pieces_;
 }
 
 bool StoreClient::knows(const Term& request) {
@@ -90,15 +125,38 @@ void StoreClient::restart_stale() {
 }
 
 Term StoreClient::export_pages(Term cursor, const std::function<void(const Term&)>& take) {
+  PieceJoiner joiner;
   while (!cursor.is_tagged("done", 2)) {
-    const Term page = ask(tuple(atom("export"), cursor));
+    const Term page = ask(tuple(atom(knows_pieces() ? "export_pieces" : "export"), cursor));
     if (!page.is_tagged("ok", 5) || !page[1].is_proper_list())
       throw admin::Refusal{ExitStatus::no_answer, admin::why_not_done(page)};
-    take(page[1]);
+
+    std::vector<Term> records;
+    if (const auto error = joiner.join(page[1], records))
+      throw admin::Refusal{ExitStatus::no_answer, error->text};
+    if (!records.empty()) take(Term::list(std::move(records)));
     cursor = page[2];
     tell_progress(to_text(page[3]), to_text(page[4]));
   }
   return cursor[1];
+}
+
+// A member that cannot open a snapshot now may still read the state in one piece.
+Term StoreClient::read_with_rows(const Term& supervisor, const Term& id, bool are_many) {
+  const auto opened = are_many
+                          ? connection().rpc("supervisorring", "store",
+                                             {tuple(atom("snapshot"), supervisor, id)}, patience())
+                          : Term();
+  if (!opened) throw admin::Refusal{ExitStatus::no_answer, opened.error()};
+  if (!opened->is_tagged("ok", 2)) return ask(tuple(atom("read_with_rows"), supervisor, id))[1];
+
+  Term saved;
+  export_pages((*opened)[1], [&](const Term& records) {
+    const Term& record = records.elements().front();
+    const Term &bytes = record[2], &side_rows = record[3];
+    saved = tuple(bytes, side_rows);
+  });
+  return saved;
 }
 
 void StoreClient::pause_deliveries() {

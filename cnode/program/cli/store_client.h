@@ -37,6 +37,8 @@ class StoreClient {
   bool is_of_0_4();
   // Passes each page of the snapshot to `take`, and returns its epoch.
   Term export_pages(Term cursor, const std::function<void(const Term& records)>& take);
+  // Returns {Bytes, [SideRow]} of one instant, or [] if nothing is saved.
+  Term read_with_rows(const Term& supervisor, const Term& id, bool are_many);
   void reserve_epochs(std::int64_t epoch);
   // Returns when the children whose states were replaced have ended.
   void restart_stale();
@@ -51,10 +53,15 @@ class StoreClient {
   static constexpr std::chrono::seconds kProgressInterval{2};
 
   Term ask(const Term& request, std::chrono::milliseconds timeout);
+  Term ask_to_import(const Term& request);
+  // Returns ok, skipped or {wait, Text}.
+  Term import_in_pieces(const Term& record, bool overwrites);
+  bool knows_pieces();
 
   const AdminOptions& options_;
   std::ostream& out_;
   std::optional<EiClient> client_;
+  std::optional<bool> knows_pieces_;
   Clock::time_point next_line_ = Clock::now() + kProgressInterval;
 };
 

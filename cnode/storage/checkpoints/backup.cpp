@@ -3,7 +3,7 @@
 #include "storage/checkpoints/frozen_copy.h"
 #include "storage/checkpoints/scan_cursor.h"
 #include "storage/checkpoints/whole_version.h"
-#include "storage/interface/backup_record.h"
+#include "storage/interface/record_pieces.h"
 #include "storage/specs/replicated_lists.h"
 #include "supervisorring/external_format.h"
 
@@ -26,25 +26,41 @@ struct Backup::Export {
   std::size_t total, done = 0;
   bool lists_keys = false;
   std::vector<Term> specs = {};
-  // The page under way: what has been read, and what is ready.
+  // What has been read, with the next record last, and what is ready for the page.
   std::vector<store::Record> records = {};
   std::vector<Term> page = {};
+  // These are set while the side rows of that record go out in pieces.
+  store::HeldRowsPtr held = {};
+  std::string next_row = {};
+  store::Key repaired = {};
+  std::int64_t pages = 0;  // It is raised when a page begins, so none is asked for twice.
 
-  Term cursor() const { return tuple(atom("snapshot"), integer(id), Term::unsigned_integer(done)); }
+  Term cursor() const { return tuple(atom("snapshot"), integer(id), integer(pages)); }
+  bool has_states() const { return !records.empty() || !states.is_read(); }
 };
 
-void Backup::open_snapshot(ProcessContext& context, Store::Reads reads, Answer then) {
-  if (reads == Store::Reads::local) return then(context, freeze(context));
+void Backup::open_snapshot(ProcessContext& context, Reads reads, Answer then) {
+  if (reads == Reads::local) return then(context, freeze(context));
   if (const auto why = why_no_backup(ring_, views_)) return then(context, *why);
   queue_.when_readable(
       context, {}, ReadQueue::Barrier::yes, kScanPatience, std::move(then),
       [this](ProcessContext& in, const Answer& answer) { answer(in, freeze(in)); });
 }
 
-StoreResult Backup::freeze(ProcessContext& context) {
+void Backup::open_state(ProcessContext& context, const ChildKey& child, Answer then) {
+  const store::Key key{stored_name(child), {}};
+  const auto open = [this, key](ProcessContext& in, const Answer& answer) {
+    const ExportPtr job = begin_export(in);
+    job->states.skip_all();
+    job->records = {replica().load(*replica().find(key), store::Loads::one_page)};
+    answer(in, StoreResult::ok(job->cursor()));
+  };
+  queue_.when_readable(context, key.name, ReadQueue::Barrier::yes, kReadTimeout, std::move(then),
+                       open);
+}
+
+Backup::ExportPtr Backup::begin_export(ProcessContext& context) {
   const store::Header& header = replica().header();
-  if (header.copy_state != store::CopyState::whole)
-    return StoreResult::permanent("the node has not copied the store: ask a member that has");
   if (exports_.size() == kMaxExports)
     exports_.erase(
         std::ranges::min_element(exports_, {}, [](const auto& each) { return each.second->used; }));
@@ -53,9 +69,15 @@ StoreResult Backup::freeze(ProcessContext& context) {
       Export{static_cast<std::int64_t>(context.random() >> 8), FrozenCopy(replica()), header.clock,
              had_voters ? Consistency::fenced : consistency_in(views_.view()), context.time().now,
              header.records + lists_.size()});
+  return exports_[job->id] = job;
+}
+
+StoreResult Backup::freeze(ProcessContext& context) {
+  if (replica().header().copy_state != store::CopyState::whole)
+    return StoreResult::permanent("the node has not copied the store: ask a member that has");
+  const ExportPtr job = begin_export(context);
   for (std::size_t i = 0; i < lists_.size(); ++i)
     if (Term entry = lists_.record_at(i); !entry.is_nil()) job->specs.push_back(std::move(entry));
-  exports_[job->id] = job;
   replica().before_change([this](const store::Record& record) {
     for (const auto& [id, each] : exports_) each->states.keep(replica(), record);
   });
@@ -75,7 +97,7 @@ StoreResult Backup::abandon(const Export& job, StoreResult why) {
 void Backup::export_page(ProcessContext& context, const Term& cursor, Answer then) {
   if (cursor.is_atom("start") || cursor.is_atom("keys"))
     return open_snapshot(
-        context, Store::Reads::committed,
+        context, Reads::committed,
         [this, cursor, then = std::move(then)](ProcessContext& in, const StoreResult& opened) {
           if (!opened) return then(in, opened);
           exports_.at(opened.value()[1].to_int64())->lists_keys = cursor.is_atom("keys");
@@ -85,51 +107,83 @@ void Backup::export_page(ProcessContext& context, const Term& cursor, Answer the
     return then(context, StoreResult::permanent("no cursor: " + to_text(cursor, 100)));
   const auto found = exports_.find(cursor[1].to_int64());
   const ExportPtr job = found == exports_.end() ? nullptr : found->second;
-  if (!job || job->cursor() != cursor || !job->records.empty())
+  if (!job || job->cursor() != cursor)
     return then(context, StoreResult::permanent("the snapshot has ended: run the backup again"));
   job->used = context.time().now;
-  if (job->states.is_read()) return then(context, export_specs(*job));
-  auto records = job->states.next_page(replica());
-  if (!records) return then(context, abandon(*job, StoreResult::permanent(records.error())));
-  job->records = std::move(records).value();
-  std::ranges::reverse(job->records);
+  ++job->pages;
+  if (!job->has_states()) return then(context, export_specs(*job));
+
+  if (job->records.empty()) {
+    auto records = job->states.next_page(replica());
+    if (!records) return then(context, abandon(*job, StoreResult::permanent(records.error())));
+    job->records = std::move(records).value();
+    std::ranges::reverse(job->records);
+  }
   export_states(context, job, then);
 }
 
-// Of states that have diverged, a backup has the one from which a new instance would start.
 void Backup::export_states(ProcessContext& context, const ExportPtr& job, const Answer& then) {
-  const auto repaired = [=, this](ProcessContext& in, const StoreResult& result) {
-    if (!result) return then(in, abandon(*job, result));
-    store::Record& record = job->records.back();
-    record = replica().load(*replica().find(record.key));
-    if (job->clock.covers(record.seen)) return export_states(in, job, then);
-    const std::string why = describe_key(record.key) + " had to be repaired: run the backup again";
-    then(in, abandon(*job, StoreResult::permanent(why)));
-  };
   for (; !job->records.empty(); job->records.pop_back()) {
-    const store::Record& record = job->records.back();
-    if (record.key.part == kEpochPart) continue;
-    const store::Version* const version = to_restore(record.versions, {}, job->consistency);
-    const bool is_damaged = record.lost || (version && version->damaged);
-    if (is_damaged && !job->lists_keys) return records_.repair(context, record.key, repaired);
-    if (!is_damaged && (!version || !version->value)) continue;
-    const Term key = key_term(record.key);
-    if (key.is_nil())
-      return then(context, abandon(*job, StoreResult::permanent("a stored key cannot be read")));
-    if (job->lists_keys) {
-      job->page.push_back(tuple(atom("state"), key));
-      continue;
-    }
-    BackupRecord state{BackupRecord::Kind::state,
-                       {key[0], key[1]},
-                       key.is_tuple(3) ? key[2] : Term(),
-                       *version->value};
-    if (version->side_rows.all) state.side_rows = *version->side_rows.all;
-    if (!spliced::make_whole(state.value, state.side_rows))
-      return then(context, abandon(*job, damaged_splices(record.key)));
-    job->page.push_back(to_term(state));
+    const Result<bool> is_good = job->held ? true : export_record(*job, job->records.back());
+    if (!is_good) return then(context, abandon(*job, StoreResult::permanent(is_good.error())));
+    if (!*is_good || (job->held && !export_rows(*job))) return repair(context, job, then);
+    if (job->held) break;
   }
   then(context, finish_page(*job));
+}
+
+// Of states that have diverged, a backup has the one from which a new instance would start.
+Result<bool> Backup::export_record(Export& job, const store::Record& record) {
+  if (record.key.part == kEpochPart) return true;
+  const store::Version* const version = to_restore(record.versions, {}, job.consistency);
+  const bool is_damaged = record.lost || (version && version->damaged);
+  if (is_damaged && !job.lists_keys) return false;
+  if (!is_damaged && (!version || !version->value)) return true;
+
+  const Term key = key_term(record.key);
+  if (key.is_nil()) return Error{"a stored key cannot be read"};
+  ++job.done;
+  if (job.lists_keys) {
+    job.page.push_back(tuple(atom("state"), key));
+    return true;
+  }
+
+  const Result<store::Version> whole = whole_version(replica(), *version);
+  if (!whole) return false;
+  if (whole->damaged) return Error{std::string(damaged_splices(record.key).detail().bytes())};
+  BackupRecord state{BackupRecord::Kind::state,
+                     {key[0], key[1]},
+                     key.is_tuple(3) ? key[2] : Term(),
+                     *whole->value};
+  const store::SideRows& rows = whole->side_rows;
+  if (rows.all) state.side_rows = *rows.all;
+  if (rows.apart) job.held = rows.apart->held;
+  job.page.push_back(rows.apart ? head_piece(state) : to_term(state));
+  return true;
+}
+
+bool Backup::export_rows(Export& job) {
+  const auto page = rows_of_whole_version(replica(), *job.held, std::exchange(job.next_row, {}));
+  if (page) job.page.push_back(rows_piece(*page));
+  if (page && page->next) job.next_row = *page->next;
+  else job.held = nullptr;
+  return static_cast<bool>(page);
+}
+
+// A record is repaired only once, so that rows which can never be read end the backup.
+void Backup::repair(ProcessContext& context, const ExportPtr& job, const Answer& then) {
+  const store::Key key = job->records.back().key;
+  const bool is_first = std::exchange(job->repaired, key) != key;
+  records_.repair(context, key, [=, this](ProcessContext& in, const StoreResult& result) {
+    if (!result) return then(in, abandon(*job, result));
+    const store::Record record = replica().load(*replica().find(key), store::Loads::few_rows);
+    if (is_first && job->clock.covers(record.seen) && !job->records.empty()) {
+      job->records.back() = record;
+      return export_states(in, job, then);
+    }
+    const std::string why = describe_key(key) + " had to be repaired: run the backup again";
+    then(in, abandon(*job, StoreResult::permanent(why)));
+  });
 }
 
 StoreResult Backup::export_specs(Export& job) {
@@ -143,114 +197,18 @@ StoreResult Backup::export_specs(Export& job) {
                             store::Value::of(external_form(entry[3]))};
     job.page.push_back(to_term(spec));
     bytes += spec.value.size;
+    ++job.done;
   }
   return finish_page(job);
 }
 
 StoreResult Backup::finish_page(Export& job) {
-  job.done += job.page.size();
-  const bool is_last = job.states.is_read() && job.specs.empty();
+  const bool is_last = !job.has_states() && job.specs.empty();
   if (is_last) exports_.erase(job.id);
   return StoreResult::ok(Term::list(std::exchange(job.page, {})),
                          is_last ? tuple(atom("done"), to_term(epochs_.highest())) : job.cursor(),
                          Term::unsigned_integer(job.done),
                          Term::unsigned_integer(std::max(job.done, job.total)));
-}
-
-void Backup::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
-  if (const auto why = why_no_backup(ring_, views_)) return then(context, *why);
-  if (views_.view()->number > view_of(epoch))
-    return then(context, StoreResult(atom(views_.is_active() ? "ok" : "wait")));
-  epochs_.reserve(epoch);
-  views_.renew(context);
-  then(context, StoreResult(atom("wait")));
-}
-
-void Backup::import(ProcessContext& context, std::span<const BackupRecord> records,
-                    Overwrite overwrite, Answer then) {
-  struct Progress {
-    std::size_t open, skipped = 0;
-    std::optional<StoreResult> failure = {};
-  };
-  const auto progress = std::make_shared<Progress>(Progress{records.size() + 1});
-  // The other records of the page wait behind a large one.
-  const Instant until =
-      context.time().now +
-      (std::ranges::any_of(records, is_large) ? kLargeImportTimeout : Duration::zero());
-  const auto written = [progress, then = std::move(then)](ProcessContext& in,
-                                                          const StoreResult& result) {
-    auto& [open, skipped, failure] = *progress;
-    if (!result) failure = result;
-    else if (result.to_term().is_atom("skipped")) ++skipped;
-    if (--open == 0) then(in, failure.value_or(StoreResult::ok(Term::unsigned_integer(skipped))));
-  };
-  for (const BackupRecord& record : records) {
-    const auto& [supervisor, id] = record.child;
-    if (record.kind != BackupRecord::Kind::spec)
-      import_state(context, record, overwrite, until, written);
-    else if (lists_.keeps(supervisor, id)) written(context, StoreResult(atom("skipped")));
-    else lists_.write(context, supervisor, id, *decode_whole(*record.value.bytes), written);
-  }
-  written(context, StoreResult::ok());
-}
-
-// The floor voids what the holder writes at the same time.
-void Backup::import_state(ProcessContext& context, const BackupRecord& state, Overwrite overwrite,
-                          Instant until, Answer then) {
-  const store::Key key = state.key();
-  // A version without a value stays, since that is what makes the holder stale.
-  const auto value =
-      state.kind == BackupRecord::Kind::state ? std::optional(state.value) : std::nullopt;
-  // The function is copied several times, and the rows may be many.
-  const auto rows = std::make_shared<std::vector<store::SideRow>>(state.side_rows);
-
-  const auto write = [=, this](ProcessContext& in, const Answer& answer) {
-    const View* const view = views_.view();
-    if (!view) return answer(in, StoreError::no_quorum);
-    const store::RecordPtr record = replica().find(key);
-    if (overwrite == Overwrite::no && has_state(*record))
-      return answer(in, StoreResult(atom("skipped")));
-    // Without `overwrite`, a first write at the same time outranks the import.
-    Epoch epoch = std::max(epochs_.least_for(*record), epoch_of_claims(view->number));
-    if (overwrite == Overwrite::yes)
-      epoch = std::max(
-          epoch, next(std::max(highest_epoch(record->versions), epoch_of_writes(view->number))));
-    const auto dot = records_.write_for_holder(
-        in, {.key = key,
-             .state = {{epoch, next_number(record->versions, epoch), value}},
-             .floor = overwrite == Overwrite::yes ? epoch : Epoch::none,
-             .edits = {.put = std::move(*rows)}});
-    if (!dot) return answer(in, StoreResult::permanent(describe_key(key) + ": " + dot.error()));
-
-    // A claim in a new view may have voided a write that has taken long.
-    const auto verify = [=, this](ProcessContext& later, const StoreResult& result) {
-      const store::RecordPtr now = replica().find(key);
-      const bool is_void = now->floor > epoch || now->find(*dot) == nullptr;
-      answer(later, result && is_void ? StoreError::not_replicated : result);
-    };
-    records_.await(in, dot->sequence, [=, this](ProcessContext& later, const StoreResult& result) {
-      if (result) answer(later, result);
-      else await_import(later, *dot, until, verify);
-    });
-  };
-  queue_.when_readable(context, key.name, ReadQueue::Barrier::yes, kStoreTimeout, std::move(then),
-                       write);
-}
-
-// A write that has timed out is still being replicated. The barrier after its commit brings the
-// claims of a view that has begun meanwhile.
-void Backup::await_import(ProcessContext& context, const store::Dot& dot, Instant until,
-                          const Answer& then) {
-  if (context.time().now >= until || replica().next_dot().writer != dot.writer)
-    return then(context, StoreError::not_replicated);
-
-  const bool is_committed = dot.sequence <= replica().outbox().committed();
-  records_.after_barrier(context, [=, this](ProcessContext& in, const StoreResult& passed) {
-    if (passed && is_committed) return then(in, passed);
-    records_.await(in, dot.sequence, [=, this](ProcessContext& later, const StoreResult&) {
-      await_import(later, dot, until, then);
-    });
-  });
 }
 
 }  // namespace supervisorring

@@ -1,11 +1,8 @@
-// Backup: exports the states and child specs of the embedded store in pages, and imports them.
-//
-// It implements the functions of Store that have the same names, whoever holds the children.
+// Backup: exports the states and child specs of the embedded store in pages.
 #pragma once
 
 #include <map>
 #include <memory>
-#include <span>
 #include <vector>
 
 #include "storage/checkpoints/epoch_bounds.h"
@@ -15,11 +12,8 @@ namespace supervisorring {
 
 class ReplicatedLists;
 
-class Backup {
+class Backup final : public Exports {
  public:
-  using Answer = Store::Answer;
-  using Overwrite = Store::Overwrite;
-
   Backup(const RingView& ring, CurrentView& views, ReplicaDriver& records, ReplicatedLists& lists,
          ReadQueue& queue, EpochBounds& epochs)
       : ring_(ring),
@@ -29,10 +23,9 @@ class Backup {
         queue_(queue),
         epochs_(epochs) {}
 
-  void open_snapshot(ProcessContext&, Store::Reads, Answer);
-  void export_page(ProcessContext&, const Term& cursor, Answer);
-  void reserve_epochs(ProcessContext&, Epoch, Answer);
-  void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer);
+  void open_snapshot(ProcessContext&, Reads, Answer) override;
+  void open_state(ProcessContext&, const ChildKey&, Answer) override;
+  void export_page(ProcessContext&, const Term& cursor, Answer) override;
   // Drops the snapshots that nobody reads any more.
   void expire(Instant now);
 
@@ -42,13 +35,15 @@ class Backup {
 
   store::Replica& replica() const { return records_.replica(); }
   StoreResult freeze(ProcessContext&);
+  ExportPtr begin_export(ProcessContext&);
+  // Each returns false if the record has to be repaired first.
+  Result<bool> export_record(Export&, const store::Record&);
+  bool export_rows(Export&);
+  void repair(ProcessContext&, const ExportPtr&, const Answer&);
   void export_states(ProcessContext&, const ExportPtr&, const Answer&);
   StoreResult export_specs(Export&);
   StoreResult finish_page(Export&);
   StoreResult abandon(const Export&, StoreResult why);
-  void import_state(ProcessContext&, const BackupRecord&, Overwrite, Instant until, Answer);
-  // Goes on waiting for a write that has exceeded the store's timeout.
-  void await_import(ProcessContext&, const store::Dot&, Instant until, const Answer&);
 
   const RingView& ring_;
   CurrentView& views_;

@@ -58,7 +58,7 @@ void EmbeddedScan::read_now(ProcessContext& context, const std::string& prefix,
 
 Term EmbeddedScan::content_of(const store::Record& record) const {
   if (!has_state(record)) return {};
-  const store::Record loaded = records_.replica().load(record, store::WithLazyRows::no);
+  const store::Record loaded = records_.replica().load(record, store::Loads::eager_rows);
   const auto* const version = to_restore(loaded.versions, {}, consistency_in(views_.view()));
   const store::Version whole = version ? whole_version(*version) : store::Version{};
   if (loaded.lost || whole.damaged)

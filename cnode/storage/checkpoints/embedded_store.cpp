@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "storage/checkpoints/drafts.h"
 #include "storage/checkpoints/scan_cursor.h"
 #include "storage/checkpoints/side_row_writes.h"
 #include "storage/checkpoints/whole_version.h"
@@ -75,7 +76,8 @@ EmbeddedStore::EmbeddedStore(const RingView& ring, const MemberSettings& setting
       records_(records),
       epochs_(records),
       queue_(ring, views, records, [this] { inherit(); }),
-      backup_(ring, views, records, lists, queue_, epochs_) {
+      backup_(ring, views, records, lists, queue_, epochs_),
+      importer_(ring, views, records, lists, queue_, epochs_) {
   records.set_listener(*this);
 }
 
@@ -128,6 +130,7 @@ void EmbeddedStore::swept(ProcessContext& context) {
   for (const ProcessWork& claim : std::exchange(again_, {})) claim(context);
   queue_.expire(context);
   backup_.expire(context.time().now);
+  importer_.expire(context.time().now);
 }
 
 // ---- claims ----------------------------------------------------------------------------------
@@ -156,7 +159,7 @@ Result<store::Sequence> EmbeddedStore::claim_parts(ProcessContext& context, cons
     if (record->key.part == kEpochPart || record->versions.empty() ||
         highest_epoch(record->versions) >= epoch)
       continue;
-    const store::Record loaded = replica().load(*record, store::WithLazyRows::no);
+    const store::Record loaded = replica().load(*record, store::Loads::eager_rows);
     if (loaded.lost || to_restore(loaded.versions, {}, Consistency::fenced)->damaged) continue;
     const auto dot = claim(context, child, Role::holder, loaded, epoch);
     if (!dot) return Error{dot.error()};
@@ -195,7 +198,9 @@ void EmbeddedStore::read(ProcessContext& context, const ChildKey& child,
                          store::WithLazyRows with_lazy, Answer then) {
   const store::Key key{stored_name(child), {}};
   const auto read_now = [this, key, with_lazy](ProcessContext& in, const Answer& answer) {
-    const store::Record record = replica().load(*replica().find(key), with_lazy);
+    const store::Record record = replica().load(
+        *replica().find(key),
+        with_lazy == store::WithLazyRows::yes ? store::Loads::all_rows : store::Loads::eager_rows);
     if (record.is_damaged()) answer(in, StoreResult::permanent(describe_key(key) + " is damaged"));
     else answer(in, restore_answer(key, to_restore(record.versions, {}, consistency())));
   };
@@ -213,7 +218,7 @@ void EmbeddedStore::restore_part(ProcessContext& context, const Child& child, Ro
 void EmbeddedStore::restore_now(ProcessContext& context, const Child& child, Role role,
                                 const Part& part, const Answer& then) {
   const store::Record record =
-      replica().load(*replica().find({child.name, part}), store::WithLazyRows::no);
+      replica().load(*replica().find({child.name, part}), store::Loads::eager_rows);
   Holding& own = holding(child, role);
   const Basis preferred = holder(child).basis(part);
   const store::Version* version = own.shadow ? diverged_from(record.versions, preferred) : nullptr;
@@ -537,8 +542,14 @@ void EmbeddedStore::due(ProcessContext& context, store::DueTime until, const sto
   if (!replica().header().has_had_side_rows) return then(context, page);
   const auto rows = replica().due(until, after, count);
   if (!rows) return then(context, Error{rows.error()});
-  for (const store::DueRow& row : *rows)
-    page.push_back({row, child_named(row.key.name).value_or(ChildKey{})});
+  // The rows of one child share its id, which may be long.
+  std::map<store::Key, ChildKey> children;
+  for (const store::DueRow& row : *rows) {
+    const auto [child, is_new] = children.try_emplace(row.key);
+    if (const auto owner = is_new ? replica().owner_of(row.key) : std::nullopt)
+      child->second = child_named(owner->name).value_or(ChildKey{});
+    page.push_back({row, child->second});
+  }
   then(context, std::move(page));
 }
 
@@ -765,7 +776,7 @@ void EmbeddedStore::discard(ProcessContext& context, const ChildKey& child, cons
 Result<Term> EmbeddedStore::diverged_state(const ChildKey& key) {
   const Child child(key);
   const store::Record record =
-      replica().load(*replica().find({child.name, {}}), store::WithLazyRows::no);
+      replica().load(*replica().find({child.name, {}}), store::Loads::eager_rows);
   if (record.lost) return Error{"its saved state is damaged"};
   const store::Version* const version = diverged_from(record.versions, holder(child).basis({}));
   holding(child, Role::holder).merges({}, version);

@@ -1,8 +1,8 @@
 // EmbeddedStore: the Store on the records that all members keep (replica_driver.h).
 //
 // storage/checkpoints/versions.h says which of concurrent versions counts. This class tracks on
-// which of them each instance here is based. Requests wait in read_queue.h, and backup.h exports
-// and imports.
+// which of them each instance here is based. Requests wait in read_queue.h, backup.h exports, and
+// importer.h imports.
 //
 // Invariants:
 //   - Where this member may lag, an instance reads or writes only after a barrier has passed that
@@ -21,6 +21,7 @@
 #include "otp/util/ordered_table.h"
 #include "storage/checkpoints/backup.h"
 #include "storage/checkpoints/epoch_bounds.h"
+#include "storage/checkpoints/importer.h"
 #include "storage/checkpoints/read_queue.h"
 #include "storage/checkpoints/replica_driver.h"
 #include "storage/checkpoints/versions.h"
@@ -38,19 +39,8 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   // Returns the children of the supervisor that have saved anything.
   std::unordered_set<Term> ids_of(const Term& supervisor) const;
 
-  void open_snapshot(ProcessContext& context, Reads reads, Answer then) override {
-    backup_.open_snapshot(context, reads, std::move(then));
-  }
-  void export_page(ProcessContext& context, const Term& cursor, Answer then) override {
-    backup_.export_page(context, cursor, std::move(then));
-  }
-  void reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) override {
-    backup_.reserve_epochs(context, epoch, std::move(then));
-  }
-  void import(ProcessContext& context, std::span<const BackupRecord> records, Overwrite overwrite,
-              Answer then) override {
-    backup_.import(context, records, overwrite, std::move(then));
-  }
+  Exports& exports() override { return backup_; }
+  Imports& imports() override { return importer_; }
 
   void look(ProcessContext&, const ChildKey&, Role, Answer) override;
   void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) override;
@@ -157,6 +147,7 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   EpochBounds epochs_;
   ReadQueue queue_;
   Backup backup_;
+  Importer importer_;
   std::unordered_map<std::string, Holding> holders_, candidates_;           // by name
   std::unordered_map<Term, OrderedTable<Term, std::monostate>> contested_;  // ids, by supervisor
   std::vector<ProcessWork> again_;  // claims that did not succeed

@@ -36,9 +36,8 @@ const store::Version* epoch_in(const store::Record& record) {
 
 bool have_same_values(const auto& some, const auto& others) {
   return std::ranges::equal(some, others, [](const auto& one, const auto& other) {
-    const store::SideRows &rows = one.second.side_rows, &other_rows = other.second.side_rows;
     return one.first == other.first && one.second.value == other.second.value &&
-           rows.bytes == other_rows.bytes && rows.digest == other_rows.digest;
+           one.second.side_rows.equals(other.second.side_rows);
   });
 }
 
@@ -54,26 +53,44 @@ Result<Term> term_in(const store::Version& version) {
 
 }  // namespace
 
-Result<store::Page> ForeignStates::read_page(const store::Key& from) const {
+// Splices that are apart cannot be put together later.
+store::Record ForeignStates::load_whole(const store::Record& head, store::Loads loads) const {
+  store::Record record = records_.replica().load(head, loads);
+  for (store::Version& version : record.versions) {
+    if (!version.side_rows.apart) continue;
+    const Result<store::Version> whole = whole_version(records_.replica(), version);
+    if (whole) version = *whole;
+    else version.damaged = true;
+  }
+  return record;
+}
+
+Result<store::Page> ForeignStates::read_page(const store::Key& from,
+                                             store::Protocol protocol) const {
   store::Replica& replica = records_.replica();
   const auto heads = replica.scan(from, kForeignPageRecords);
   if (!heads) return Error{heads.error()};
+
   store::Page page{.is_last = heads->empty(), .next = from};
-  std::size_t bytes = 0;
+  store::PageBudget budget(kForeignPageBytes, replica.limits().page_rows);
   for (const store::RecordPtr& head : *heads) {
-    if (head->key < page.next || bytes >= kForeignPageBytes) continue;
+    if (head->key < page.next || budget.is_spent()) continue;
+    std::vector<store::Record> parts;
     for (const store::RecordPtr& record : replica.group(head->key.name))
       if (has_state(*record) || epoch_in(*record) != nullptr)
-        bytes += page.records.emplace_back(replica.load(*record)).loaded_bytes();
+        parts.push_back(load_whole(*record, store::loads_for(protocol)));
+    if (!page.records.empty() && std::ranges::any_of(parts, store::has_rows_apart)) break;
+
+    for (store::Record& part : parts) page.records.emplace_back(std::move(part)).spend(budget);
     page.next = {head->key.name + '\0', {}};
   }
   return page;
 }
 
-ForeignStates::Parts ForeignStates::parts_of(const std::string& name) const {
+ForeignStates::Parts ForeignStates::parts_of(const std::string& name, store::Loads loads) const {
   Parts parts;
   for (const store::RecordPtr& head : records_.replica().group(name)) {
-    const store::Record record = records_.replica().load(*head);
+    const store::Record record = load_whole(*head, loads);
     if (record.is_damaged()) throw Error{describe_key(record.key) + " is damaged"};
     if (const store::Version* const version = state_in(record))
       parts[record.key.part] = whole_version(*version);
@@ -92,6 +109,13 @@ bool ForeignStates::has_state_within(const ChildKey& child, const store::Clock& 
 // Without a fence, a holder's write at the same time outranks this one.
 void ForeignStates::put(ProcessContext& context, const std::string& name, const Parts& parts,
                         Fences fences) {
+  for (const auto& [part, version] : parts) {
+    const store::Key key{name, part};
+    const auto& apart = version.side_rows.apart;
+    if (apart && (!apart->held || apart->held->key != key))
+      throw NeedsDraft{key, version.side_rows};
+  }
+
   Parts all = parts;
   for (const auto& [part, version] : parts_of(name)) all.try_emplace(part);
   for (const auto& [part, version] : all) {
@@ -104,6 +128,8 @@ void ForeignStates::put(ProcessContext& context, const std::string& name, const 
       write.floor = epoch = std::max(epoch, next(std::max(taken, epoch_of_writes(view))));
     if (version.value) write.state = {epoch, version.number, version.value};
     if (version.side_rows.all) write.edits.put = *version.side_rows.all;
+    if (version.side_rows.apart)
+      write.draft = std::exchange(version.side_rows.apart->held, nullptr);
     if (const auto dot = records_.write_for_holder(context, std::move(write)); !dot)
       throw Error{dot.error()};
   }
@@ -182,14 +208,31 @@ void ForeignStates::settle(ProcessContext& context, ClusterId cluster, const sto
                   ". Those of this older cluster stay, and ringnode displaced has the others");
 }
 
-void ForeignStates::commit(ProcessContext& context, std::function<Term(ProcessContext&)> work,
-                           Answer then) {
-  records_.after_barrier(context, [this, work = std::move(work), then = std::move(then)](
-                                      ProcessContext& in, const StoreResult& passed) {
+void ForeignStates::fetch_draft(ProcessContext& context, const NeedsDraft& needed,
+                                const RowSources& sources, const StoreAnswer& then) {
+  const store::HeldRowsPtr draft = records_.replica().begin_draft(needed.key);
+  const auto verify = [=](ProcessContext& in, const StoreResult& filled) {
+    if (filled && !draft->sum.equals(needed.rows))
+      return then(in, StoreResult::permanent(describe_key(needed.key) + " has arrived damaged"));
+    if (filled) needed.rows.apart->held = draft;
+    then(in, filled);
+  };
+  fill_draft(context, records_, draft, sources(needed.rows), verify);
+}
+
+void ForeignStates::commit(ProcessContext& context, const Work& work, const RowSources& sources,
+                           const Answer& then) {
+  const auto again = [=, this](ProcessContext& in, const StoreResult& fetched) {
+    if (fetched) commit(in, work, sources, then);
+    else then(in, fetched.to_term());
+  };
+  records_.after_barrier(context, [=, this](ProcessContext& in, const StoreResult& passed) {
     if (!passed) return then(in, passed.to_term());
     Term result;
     try {
       result = work(in);
+    } catch (const NeedsDraft& needed) {
+      return fetch_draft(in, needed, sources, again);
     } catch (const Error& error) { return then(in, error_answer(binary(error.text))); }
     records_.await(in, records_.replica().outbox().last(),
                    [result, then](ProcessContext& later, const StoreResult& written) {
@@ -199,12 +242,14 @@ void ForeignStates::commit(ProcessContext& context, std::function<Term(ProcessCo
 }
 
 // The second round displaces the states that have lost against a holder's first write.
-void ForeignStates::take(ProcessContext& context, ClusterId from, store::Page page, Answer then) {
+void ForeignStates::take(ProcessContext& context, ClusterId from, store::Page page,
+                         const RowSources& sources, Answer then) {
   const auto children = std::make_shared<Children>();
   const auto epochs = std::make_shared<Epochs>();
   Epoch highest = Epoch::none;
   for (const store::Record& record : page.records) {
-    if (const store::Version* const version = state_in(record); version && version->is_loaded())
+    const store::Version* const version = state_in(record);
+    if (version && version->value->bytes && (version->is_loaded() || version->side_rows.apart))
       (*children)[record.key.name][record.key.part] = whole_version(*version);
     if (const store::Version* const claim = epoch_in(record)) {
       (*epochs)[record.key.name] = *claim;
@@ -224,20 +269,20 @@ void ForeignStates::take(ProcessContext& context, ClusterId from, store::Page pa
   };
   const auto both_rounds = [=, this](ProcessContext& in, const Term& reserved) {
     if (!reserved.is_atom("ok")) return then(in, reserved);
-    commit(in, round, [=, this](ProcessContext& later, const Term& result) {
-      if (result.is_atom("ok")) commit(later, round, then);
+    commit(in, round, sources, [=, this](ProcessContext& later, const Term& result) {
+      if (result.is_atom("ok")) commit(later, round, sources, then);
       else then(later, result);
     });
   };
   if (epochs->empty()) return both_rounds(context, atom("ok"));
-  store_.reserve_epochs(context, first_epoch(view_of(highest) + kViewsOfYielding),
-                        answer_as_term(both_rounds));
+  store_.imports().reserve_epochs(context, first_epoch(view_of(highest) + kViewsOfYielding),
+                                  answer_as_term(both_rounds));
 }
 
 Term ForeignStates::act(ProcessContext& context, DisplacedAction action,
                         const std::optional<ChildKey>& only, const store::Key& from) {
   const std::string prefix = stored_prefix(displaced_supervisor());
-  const auto page = read_page(std::max(from, store::Key{prefix, {}}));
+  const auto page = read_page(std::max(from, store::Key{prefix, {}}), store::Protocol::paged_rows);
   if (!page) throw Error{page.error()};
   std::set<std::string> asides;
   for (const store::Record& record : page->records)
@@ -252,8 +297,11 @@ Term ForeignStates::act(ProcessContext& context, DisplacedAction action,
     const Result<Term> state = term_in(theirs.begin()->second);
     found.push_back(tuple(named->id[1], named->id[2], binary(state ? to_text(*state, 200) : "")));
     if (action == DisplacedAction::list) continue;
-    const Parts own = action == DisplacedAction::swap ? parts_of(name) : Parts();
-    if (action == DisplacedAction::swap) put(context, name, theirs, Fences::yes);
+
+    // A swap takes one step, since the child may be running, and must lose no write.
+    const store::Loads all = store::Loads::all_rows;
+    const Parts own = action == DisplacedAction::swap ? parts_of(name, all) : Parts();
+    if (action == DisplacedAction::swap) put(context, name, parts_of(aside, all), Fences::yes);
     put(context, aside, own, Fences::no);
   }
   const bool goes_on = !page->is_last && page->next.name.starts_with(prefix);
@@ -263,13 +311,13 @@ Term ForeignStates::act(ProcessContext& context, DisplacedAction action,
 
 void ForeignStates::displaced(ProcessContext& context, DisplacedAction action,
                               const std::optional<ChildKey>& only, const std::string& cursor,
-                              Answer then) {
+                              const Answer& then) {
   commit(
       context,
       [=, this](ProcessContext& in) {
         return act(in, action, only, {cursor, {}});
       },
-      std::move(then));
+      {}, then);
 }
 
 // Status asks often, so only the first page is looked at.

@@ -13,7 +13,7 @@
 #include <unordered_map>
 
 #include "cluster/views/view_record.h"
-#include "storage/checkpoints/replica_driver.h"
+#include "storage/checkpoints/drafts.h"
 #include "storage/interface/keys.h"
 #include "storage/interface/store.h"
 
@@ -28,11 +28,12 @@ class ForeignStates {
       : records_(records), store_(store), views_(views) {}
 
   // Returns the loaded states of some children, each with all its parts and its epoch. Only
-  // `records`, `next` and `is_last` are set.
-  Result<store::Page> read_page(const store::Key& from) const;
+  // `records`, `next` and `is_last` are set. A child whose side rows are apart has its own page.
+  Result<store::Page> read_page(const store::Key& from, store::Protocol) const;
   // Answers ok once the states have committed. `clock` is what the pages up to this one cover.
   // Answers wait if it has asked for a higher view, in which the page has to be given again.
-  void take(ProcessContext&, ClusterId from, store::Page, Answer);
+  using RowSources = std::function<RowSource(const store::SideRows&)>;
+  void take(ProcessContext&, ClusterId from, store::Page, const RowSources&, Answer);
   // Until this is called, a later version from the same cluster replaces a state that was taken.
   void forget_imports() { imports_.clear(); }
   // Tells whether the child has a state that the clock covers.
@@ -41,7 +42,7 @@ class ForeignStates {
   // Acts on a page of the displaced states, or only on those of one child. The first cursor is "".
   // Answers {ok, [{Supervisor, Id, Text}], Cursor | done} or {error, Why}.
   void displaced(ProcessContext&, DisplacedAction, const std::optional<ChildKey>& only,
-                 const std::string& cursor, Answer);
+                 const std::string& cursor, const Answer&);
   bool has_displaced() const;
 
  private:
@@ -57,8 +58,16 @@ class ForeignStates {
     bool operator==(const Import&) const = default;
   };
 
+  // put() throws this before it writes anything, if a part's side rows are not in a draft yet.
+  struct NeedsDraft {
+    store::Key key;
+    store::SideRows rows;
+  };
+  using Work = std::function<Term(ProcessContext&)>;
+
+  store::Record load_whole(const store::Record&, store::Loads) const;
   // These throw Error.
-  Parts parts_of(const std::string& name) const;
+  Parts parts_of(const std::string& name, store::Loads = store::Loads::few_rows) const;
   void put(ProcessContext&, const std::string& name, const Parts&, Fences);
   store::Clock taken_from(ClusterId) const;
   void note_taken(ProcessContext&, ClusterId, const store::Clock&);
@@ -67,8 +76,10 @@ class ForeignStates {
   void outrank(ProcessContext&, const store::Clock& known, const Epochs&);
   Term act(ProcessContext&, DisplacedAction, const std::optional<ChildKey>&, const store::Key&);
 
-  // Runs `work` after a barrier, and answers with its result when its writes have committed.
-  void commit(ProcessContext&, std::function<Term(ProcessContext&)> work, Answer);
+  // Runs `work` after a barrier, and answers with its result when its writes have committed. It
+  // runs it again after each draft that it needs.
+  void commit(ProcessContext&, const Work&, const RowSources&, const Answer&);
+  void fetch_draft(ProcessContext&, const NeedsDraft&, const RowSources&, const StoreAnswer&);
 
   ReplicaDriver& records_;
   Store& store_;

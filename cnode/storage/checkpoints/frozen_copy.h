@@ -1,7 +1,7 @@
 // FrozenCopy: reads the records of a replica as they were at one instant, while writes go on.
 //
 // It copies on write. A record that changes before it has been read is kept in a queue, and is
-// among the next that are read.
+// among the next that are read. Of many side rows it keeps only those that change.
 #pragma once
 
 #include <optional>
@@ -20,6 +20,7 @@ class FrozenCopy {
   void keep(store::Replica&, const store::Record&);
   // Returns more loaded records, in no order, and perhaps none.
   Result<std::vector<store::Record>> next_page(store::Replica&);
+  void skip_all() { next_.reset(); }
   bool is_read() const { return !next_ && kept_.empty(); }
 
  private:

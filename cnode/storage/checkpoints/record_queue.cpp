@@ -22,6 +22,8 @@ bool RecordQueue::spool(store::Replica& replica, const store::Record& record) {
     if (!spool_) return false;
     spool_->push(store::encode(store::Copy{record, {}}));
     ++spooled_;
+    for (const store::Version& version : record.versions)
+      if (version.side_rows.apart) holds_[version.dot] = version.side_rows.apart->held;
     return true;
   } catch (const store::DiskError&) {
     if (bytes_ >= kQueuedBytesWithoutDisk) throw;
@@ -29,13 +31,22 @@ bool RecordQueue::spool(store::Replica& replica, const store::Record& record) {
   }
 }
 
-store::Record RecordQueue::pop() {
-  if (in_memory_.empty()) {
-    --spooled_;
-    auto message = store::decode_message(spool_->pop());
-    if (!message) throw store::DiskError{"a temporary file is damaged: " + message.error()};
-    return std::get<store::Copy>(*std::move(message)).record;
+store::Record RecordQueue::unspool() {
+  --spooled_;
+  auto message = store::decode_message(spool_->pop());
+  if (!message) throw store::DiskError{"a temporary file is damaged: " + message.error()};
+
+  store::Record record = std::get<store::Copy>(*std::move(message)).record;
+  for (store::Version& version : record.versions) {
+    const auto hold = holds_.extract(version.dot);
+    if (version.side_rows.apart) version.side_rows.apart->held = hold.mapped();
+    else version.damaged = !version.is_loaded();
   }
+  return record;
+}
+
+store::Record RecordQueue::pop() {
+  if (in_memory_.empty()) return unspool();
   store::Record record = std::move(in_memory_.back());
   in_memory_.pop_back();
   bytes_ -= record.loaded_bytes();

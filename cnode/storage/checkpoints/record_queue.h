@@ -2,6 +2,7 @@
 // the replica's disk. They come out in no particular order.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -19,11 +20,13 @@ class RecordQueue {
 
  private:
   bool spool(store::Replica&, const store::Record&);
+  store::Record unspool();
 
   std::vector<store::Record> in_memory_;
   std::size_t bytes_ = 0;
   std::unique_ptr<store::Spool> spool_;
   std::size_t spooled_ = 0;
+  std::map<store::Dot, store::HeldRowsPtr> holds_;  // of the spooled versions
 };
 
 }  // namespace supervisorring

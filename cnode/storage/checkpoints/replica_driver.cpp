@@ -12,6 +12,7 @@ namespace supervisorring {
 namespace {
 
 const Term kRecordsTopic = atom("records");
+constexpr const char* kPagedRows = "paged_rows";
 const Term kStoreTimer = atom("$store_timer");
 // The others may only be starting.
 constexpr int kTicksUntilComplaint = 10;
@@ -72,6 +73,16 @@ void ReplicaDriver::after_barrier(ProcessContext& context, Answer then) {
   step_soon(context);
 }
 
+void ReplicaDriver::in_turn(ProcessContext& context, Condition is_due, ProcessWork work) {
+  turns_.push_back({std::move(is_due), std::move(work)});
+  step_soon(context);
+}
+
+std::deque<ReplicaDriver::Turn>::iterator ReplicaDriver::next_turn(Instant now) {
+  return std::ranges::find_if(turns_,
+                              [&](const Turn& turn) { return turn.is_due(*replica_, now); });
+}
+
 void ReplicaDriver::erase_all(ProcessContext& context, ProcessWork then) {
   erased_ = std::move(then);
   step_soon(context);
@@ -100,7 +111,16 @@ void ReplicaDriver::pause_disk(ProcessContext& context, bool is_paused) {
 
 std::optional<Term::Pair> ReplicaDriver::entry() const {
   if (settings_.has_database) return std::nullopt;
-  return Term::Pair{kRecordsTopic, integer(static_cast<std::int64_t>(replica_->next_dot().writer))};
+  const Term writer = integer(static_cast<std::int64_t>(replica_->next_dot().writer));
+  return Term::Pair{kRecordsTopic, tuple(atom(kPagedRows), writer)};
+}
+
+// Release 0.7 announces the bare writer, and takes any term for one.
+store::Protocol ReplicaDriver::protocol_of(const Term& node) const {
+  const auto known = connected_.find(node);
+  return known != connected_.end() && known->second.writer.is_tagged(kPagedRows, 2)
+             ? store::Protocol::paged_rows
+             : store::Protocol::whole_rows;
 }
 
 Result<bool> ReplicaDriver::on_hello(ProcessContext& context, const Term& node,
@@ -156,6 +176,11 @@ void ReplicaDriver::fence(ProcessContext& context) {
 bool ReplicaDriver::handle_timer(ProcessContext& context, const Term& message) {
   if (message != kStoreTimer) return false;
   timer_at_.reset();
+  if (const auto turn = next_turn(context.time().now); turn != turns_.end()) {
+    const ProcessWork work = std::move(turn->work);
+    turns_.erase(turn);
+    work(context);
+  }
   step_soon(context);
   return true;
 }
@@ -278,7 +303,8 @@ void ReplicaDriver::conclude(ProcessContext& context, const store::RepairEnded& 
 
 void ReplicaDriver::set_timer(ProcessContext& context) {
   const Instant soon = context.time().now + std::chrono::milliseconds(1);
-  const auto at = erased_ ? soon : replica_->next_timeout();
+  const bool has_work = erased_ || next_turn(context.time().now) != turns_.end();
+  const auto at = has_work ? soon : replica_->next_timeout();
   if (!at || (timer_at_ && *timer_at_ <= std::max(*at, soon))) return;
   if (timer_at_) context.cancel_timer(timer_);
   timer_at_ = std::max(*at, soon);
@@ -303,7 +329,7 @@ void ReplicaDriver::refresh_members() {
         !check_.other_store(node).empty() || views_.kinship_of(node) != Kinship::same)
       continue;
     known.is_peer = true;
-    replica_->connected(member_of(node));
+    replica_->connected(member_of(node), protocol_of(node));
   }
   for (auto& [node, known] : connected_) {
     const PeerInfo* const peer = peers_.find(node);

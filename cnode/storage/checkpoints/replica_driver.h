@@ -60,6 +60,7 @@ class ReplicaDriver final : public PeerTopic {
   bool has_disk() const { return options_.disk != nullptr; }
   // Writes may commit without this member, so a read needs a barrier.
   bool may_lag() const { return !group_.voters.empty(); }
+  store::Protocol protocol_of(const Term& node) const;
 
   // ---- requests --------------------------------------------------------------------------------
   // Error: it is not written.
@@ -71,6 +72,10 @@ class ReplicaDriver final : public PeerTopic {
   store::Round barrier(ProcessContext&);
   // Answers ok when this member is active and has all that has committed.
   void after_barrier(ProcessContext&, Answer);
+  // Runs the work once the condition holds, which is checked after each step. Other inputs get
+  // their turn between two such works.
+  using Condition = std::function<bool(const store::Replica&, Instant now)>;
+  void in_turn(ProcessContext&, Condition, ProcessWork);
   // Makes this a new, empty replica. REQUIRES: it shares its records with nobody until `then`.
   void erase_all(ProcessContext&, ProcessWork then);
   // Answers ok when the record is good, and otherwise with a text that says what to do.
@@ -83,6 +88,7 @@ class ReplicaDriver final : public PeerTopic {
     waiting_.clear();
     repairing_.clear();
     reading_.clear();
+    turns_.clear();
   }
 
   // ---- who has the data ------------------------------------------------------------------------
@@ -123,6 +129,10 @@ class ReplicaDriver final : public PeerTopic {
     Instant until;
     Answer then;
   };
+  struct Turn {
+    Condition is_due;
+    ProcessWork work;
+  };
   struct Connected {
     Term writer;           // from its hello
     bool is_peer = false;  // the replica knows it
@@ -140,6 +150,7 @@ class ReplicaDriver final : public PeerTopic {
   void conclude(ProcessContext&, const store::RepairEnded&);
   void answer_readers(ProcessContext&);
   void go_on_erasing(ProcessContext&);
+  std::deque<Turn>::iterator next_turn(Instant now);
   void set_timer(ProcessContext&);
   void check_damage(ProcessContext&);
 
@@ -159,6 +170,7 @@ class ReplicaDriver final : public PeerTopic {
   std::multimap<store::Sequence, Waiting> waiting_;
   std::multimap<store::Key, Answer> repairing_;
   std::multimap<store::Round, Waiting> reading_;
+  std::deque<Turn> turns_;
   ProcessWork erased_;  // while erase_all() is under way
   bool step_is_due_ = false, holds_answers_ = false;
   bool is_disk_paused_ = false;

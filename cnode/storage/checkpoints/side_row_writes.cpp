@@ -25,7 +25,7 @@ std::vector<std::string> splice_rows_of(store::Replica& replica, const store::Re
   if (!version.side_rows.exist() || !version.value || version.value->size > spliced::kMaxHeadBytes)
     return {};
   if (version.value->bytes) return spliced::row_names_of(*version.value);
-  const store::Record loaded = replica.load(record, store::WithLazyRows::no);
+  const store::Record loaded = replica.load(record, store::Loads::eager_rows);
   const store::Version* const found = loaded.find(version.dot);
   return found ? spliced::row_names_of(*found->value) : std::vector<std::string>();
 }
@@ -33,7 +33,7 @@ std::vector<std::string> splice_rows_of(store::Replica& replica, const store::Re
 // Lets the write begin a new branch with the other side rows of its base, so that no replica needs
 // the names of the lazy ones. Returns false if the base is damaged.
 bool drop_lazy_rows(store::Replica& replica, const store::Record& record, store::Write& write) {
-  const store::Record loaded = replica.load(record, store::WithLazyRows::no);
+  const store::Record loaded = replica.load(record, store::Loads::eager_rows);
   const store::Version* const base = loaded.find(*std::exchange(write.base, std::nullopt));
   if (!base || base->damaged) return false;
 

@@ -59,7 +59,7 @@ void CatchUp::review(Peer& peer, Instant now) {
   peer.ahead.erase_covered_by(clock);
   peer.at_first.erase_covered_by(disk_.failure() ? clock : disk_.synced());
   if (!peer.at_first.empty() && clock.covers(peer.at_first)) disk_.hurry();
-  if (peer.request && now - peer.request->sent_at >= kPageIsLost) peer.request.reset();
+  if (peer.request && now - peer.request->silent_since >= kPageIsLost) peer.request.reset();
   if (!is_source(peer)) {
     peer.fetch_at.reset();
     peer.has_more_pages = false;
@@ -92,7 +92,7 @@ void CatchUp::step(Instant now) {
   for (auto& each : peers_.all) {
     Peer& peer = each.second;
     review(peer, now);
-    if (peer.request) free_at = std::max(free_at, peer.request->sent_at + patience);
+    if (peer.request) free_at = std::max(free_at, peer.request->silent_since + patience);
     else if (peer.fetch_at && (!best || rank(peer) < rank(best->second))) best = &each;
   }
   if (best &&
@@ -147,7 +147,16 @@ void CatchUp::fetch(const Member& member, Peer& peer, Instant now) {
                             peer.growth});
 }
 
-void CatchUp::received(const Member& member, Peer& peer, const Page& page, Instant now) {
+// Another source may be asked first.
+void CatchUp::page_failed(Peer& peer, Instant now) {
+  peer.request.reset();
+  peer.has_more_pages = false;
+  peer.overdue = {};
+  peer.fetch_at = now + kAwaitPage;
+}
+
+void CatchUp::received(const Member& member, Peer& peer, const Page& page, const Fence& fence,
+                       Instant now) {
   if (!peer.request || peer.request->id != page.id) return;
   const Duration took = now - peer.request->sent_at;
   peer.request.reset();
@@ -156,8 +165,7 @@ void CatchUp::received(const Member& member, Peer& peer, const Page& page, Insta
   peer.has_more_pages = false;
   peer.has(page.clock);
   if (!continues_delta(peer, page)) return;
-  if (!copy_.take(page, peer.status->fence) || (page.is_last && copy_.clock().covers(page.clock)))
-    return;
+  if (!copy_.take(page, fence) || (page.is_last && copy_.clock().covers(page.clock))) return;
 
   // A delta follows a snapshot that could not replay all changes.
   if (!page.is_snapshot) count_page(page, peer.growth);

@@ -26,7 +26,9 @@ class CatchUp {
   // A partial replica takes no source that lacks these writes.
   void require(const LostWrites& writes) { required_ = writes; }
   // It may throw DiskError.
-  void received(const Member&, Peer&, const Page&, Instant now);
+  void received(const Member&, Peer&, const Page&, const Fence& of_source, Instant now);
+  // The rows of its page cannot be fetched.
+  static void page_failed(Peer&, Instant now);
   void step(Instant now);
 
   // Returns nullopt unless a transfer of several pages is under way, or has to be.

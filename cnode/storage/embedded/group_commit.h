@@ -41,10 +41,13 @@ class GroupCommit {
   DiskState state() const;
   bool is_quick() const { return !failure_ && timer_.last() < kAwaitSync; }
   const WriteTimer& timer() const { return timer_; }
-  // A member serves from memory while its disk is down. A first copy has no need to.
   bool is_behind_by(std::size_t bytes) const {
-    const bool is_down = failure_ || (hangs_ && table_.header().copy_state == CopyState::whole);
-    return table_.backlog() > (is_down ? limits_.backlog_while_failing : bytes);
+    return table_.backlog() > (is_down() ? limits_.backlog_while_failing : bytes);
+  }
+  // Tells whether a draft may get its next page. Ordinary writes share a transaction with these.
+  bool takes_page() const {
+    constexpr std::size_t kMostUnwritten = 4;
+    return is_down() ? !is_behind_by(0) : table_.branches().unwritten_pages() < kMostUnwritten;
   }
 
  private:
@@ -53,6 +56,10 @@ class GroupCommit {
     Clock clock;
   };
   void begin();
+  // A member serves from memory while its disk is down. A first copy has no need to.
+  bool is_down() const {
+    return failure_ || (hangs_ && table_.header().copy_state == CopyState::whole);
+  }
 
   Table& table_;
   Disk& disk_;

@@ -37,6 +37,10 @@ inline constexpr int kCopyPauseFactor = 3;
 inline constexpr Duration kLongestCopyPause = std::chrono::milliseconds(50);
 // A source is far if even its quickest page takes so long.
 inline constexpr Duration kFarPage = std::chrono::milliseconds(15);
+// A write waits for the members that fetch its draft, but not for one that is silent for so long.
+inline constexpr Duration kAwaitDraftRequest = std::chrono::seconds(1);
+// A draft that has been fetched waits so long for its write, which may wait for a slower member.
+inline constexpr Duration kDraftIsKept = std::chrono::minutes(2);
 // A read of a damaged record waits so long for a good copy.
 inline constexpr Duration kAwaitRepair = std::chrono::seconds(3);
 // Replica::tick() is called this often.
@@ -54,6 +58,11 @@ struct Limits {
   // A page keeps the node's thread busy for a few milliseconds.
   std::size_t page_bytes = 256 << 10;
   std::size_t page_records = 1'024;
+  std::size_t page_rows = 1'024;
+  // Side rows up to this size cost less to copy than to follow their changes.
+  std::size_t few_row_bytes = 4 << 10;
+  // The log has at least the last 30,000 rows that have changed.
+  std::size_t edit_log_bytes = 8 << 20;
   // Pages grow up to this factor while the source changes faster than they are fetched.
   std::size_t max_page_growth = 64;
   // Those of a snapshot grow up to this one while the round trip takes most of their time.
@@ -75,6 +84,23 @@ struct Limits {
   // A tombstone stays for one or two such periods: an hour, or a week while a member is away.
   std::int64_t ticks_per_age = 7'200;
   std::int64_t ticks_per_age_with_absentees = 168 * 7'200;
+};
+
+// What is left of one page.
+class PageBudget {
+ public:
+  explicit PageBudget(const Limits& limits, std::size_t growth = 1)
+      : PageBudget(growth * limits.page_bytes, growth * limits.page_rows) {}
+  PageBudget(std::size_t bytes, std::size_t rows) : bytes_(bytes), rows_(rows) {}
+
+  void spend(std::size_t bytes, std::size_t rows) {
+    bytes_ -= std::min(bytes_, bytes);
+    rows_ -= std::min(rows_, rows);
+  }
+  bool is_spent() const { return bytes_ == 0 || rows_ == 0; }
+
+ private:
+  std::size_t bytes_, rows_;
 };
 
 }  // namespace supervisorring::store

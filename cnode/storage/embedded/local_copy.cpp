@@ -7,27 +7,19 @@ namespace {
 // A smaller value is sent again, so that the receiver does not depend on its own copy.
 constexpr std::size_t kLeastKeptValue = 256;
 
-SideRows after_edits(Table& table, const Key& key, SideRows rows, const SideRowEdits& edits) {
-  std::map<std::string_view, const SideRow*> edited;
-  for (const std::string& name : edits.erase) edited[name] = nullptr;
-  for (const SideRow& row : edits.put) edited[row.name] = &row;
-  const bool had_rows = rows.exist();
-  for (const auto& [name, row] : edited) {
-    if (had_rows)
-      if (const auto old = table.side_row(key, rows.branch, std::string(name))) rows.remove(*old);
-    if (row) rows.add(*row);
-  }
-  return rows;
-}
-
-bool side_rows_fit(Table& table, const Change& change) {
+bool side_rows_fit(Branches& branches, const Change& change) {
   const SideRows& rows = change.version->side_rows;
   if (rows.bytes <= kMaxSideRowBytes) return true;
   if (rows.bytes > kMaxSideRowBytes + kMaxLazyRowBytes) return false;
 
   const RowRange first_lazy{kLazyRows, kLazyRowsEnd, RowRange::Side::first, 1};
   return std::ranges::any_of(change.edits.put, is_lazy_row, &SideRow::name) ||
-         (change.base && !table.side_rows(change.key, rows.branch, first_lazy).empty());
+         (change.base && !branches.read(Branch::of(change.key, rows.branch), first_lazy).empty());
+}
+
+std::shared_ptr<RowsApart> in_draft(const HeldRowsPtr& draft,
+                                    std::optional<SideRowEdits> patch = {}) {
+  return std::make_shared<RowsApart>(RowsApart{std::move(patch), draft, draft->sum.branch});
 }
 
 }  // namespace
@@ -52,26 +44,50 @@ void LocalCopy::put(const Record& old, Record record) {
   if (record.is_damaged()) suspects_.push_back(record.key);
   if (record.versions.empty() && !record.is_absent()) ++new_tombstones_;
   if (before_change_) before_change_(old);
+  for (const Version& version : record.versions) {
+    const auto& apart = version.side_rows.apart;
+    for (const Version& base : old.versions)
+      if (apart && apart->patch && apart->onto == base.side_rows.branch)
+        edit_log_.add(base, version.dot, *apart->patch);
+  }
   table_.put(old, std::move(record));
   if (header().copy_state != CopyState::partial) changed_.push_back(old.key);
 }
 
-Record LocalCopy::inspect(const Record& stored, const Clock& known, WithLazyRows with_lazy) {
+Record LocalCopy::inspect(const Record& stored, const Clock& known, Loads loads) {
   Record record = stored;
   if (record.lost) record.seen = needed_by(record);
   const auto is_known = [&](const Version& version) { return known.covers(version.dot); };
   if (!std::ranges::all_of(record.versions, is_known)) table_.load_values(record);
   for (Version& version : record.versions) {
-    if (!is_known(version)) table_.load_side_rows(record.key, version, with_lazy);
-    else if (version.value) version.value->bytes = nullptr;
+    SideRows& rows = version.side_rows;
+    if (is_known(version)) {
+      if (version.value) version.value->bytes = nullptr;
+    } else if (auto patch =
+                   loads == Loads::one_page ? patch_for(record.key, version, known) : std::nullopt;
+               patch && !table_.branches().is_damaged(rows)) {
+      rows.apart = std::make_shared<RowsApart>(
+          RowsApart{std::move(patch), table_.branches().hold(record.key, rows)});
+    } else {
+      table_.branches().load(record.key, version, loads);
+    }
   }
   return record;
 }
 
-Record LocalCopy::load(const Record& stored, const Clock& known, WithLazyRows with_lazy) {
-  Record record = inspect(stored, known, with_lazy);
+Record LocalCopy::load(const Record& stored, const Clock& known, Loads loads) {
+  Record record = inspect(stored, known, loads);
   if (record.is_damaged()) suspects_.push_back(record.key);
   return record;
+}
+
+RowsPage LocalCopy::read(HeldRows& held, const RowsWanted& wanted) {
+  try {
+    return table_.branches().read(held, wanted);
+  } catch (const DiskError&) {
+    suspects_.push_back(held.key);
+    throw;
+  }
 }
 
 // ---- changes ---------------------------------------------------------------------------------
@@ -92,10 +108,17 @@ Result<Change> LocalCopy::write(const Dot& dot, Write write) {
     change.keeps_value = base && value && value->size >= kLeastKeptValue && value == base->value;
     if (change.keeps_value || (base && base->side_rows.exist())) change.base = write.base;
     change.edits = std::move(write.edits);
-    change.version =
-        Version{dot, epoch, number, value,
-                after_edits(table_, change.key, base ? base->side_rows : SideRows{}, change.edits)};
-    if (!side_rows_fit(table_, change))
+    Branches& branches = table_.branches();
+    change.version = Version{
+        dot, epoch, number, value,
+        branches.after_edits(change.key, base ? base->side_rows : SideRows{}, change.edits)};
+    if (write.draft && write.draft->sum.exist()) {
+      branches.check_own(*write.draft);
+      change.base = kOfferedDraft;
+      change.version->side_rows = write.draft->sum;
+      keep_offered(write.draft);
+    }
+    if (!side_rows_fit(branches, change))
       return Error{"the side rows of the state exceed the limit of 64 MiB"};
   }
   if (!apply_to(*old, change)) return Error{"the side rows of the state are damaged"};
@@ -128,25 +151,56 @@ bool LocalCopy::change_record(const Record& old, const Change& change) {
     if (std::ranges::count(change.replaces, version.dot) == 0) record.versions.push_back(version);
   const bool adds = change.version && change.version->epoch >= record.floor &&
                     !old.seen.covers(change.dot) && !has_seen(change.key, change.dot);
-  Dot branch = change.dot;
+  const Version* const base = change.base ? old.find(*change.base) : nullptr;
+  std::optional<Dot> edited;
   if (adds) {
     Version& version = record.versions.emplace_back(*change.version);
-    if (change.base) {
-      const bool needs_value = change.keeps_value && !version.value;
-      Record loaded = old;
-      if (needs_value) table_.load_values(loaded);
-      const Version* const base = loaded.find(*change.base);
-      if (!base || (base->damaged && (needs_value || base->side_rows.exist()))) return false;
-      if (needs_value) version.value = base->value;
-      if (base->side_rows.exist()) branch = base->side_rows.branch;
+    SideRows& rows = version.side_rows;
+    if (change.base == kOfferedDraft) {
+      const HeldRowsPtr draft = take_offered(change.key, rows);
+      if (!draft) return false;
+      rows.apart = in_draft(draft);
+    } else {
+      if (change.base && !(base && inherit(old, *base, change, version))) return false;
+      if (base && base->side_rows.exist()) rows.branch = base->side_rows.branch;
+      else if (rows.exist()) rows.branch = table_.branches().new_branch();
+      if (rows.exist()) edited = rows.branch;
     }
-    version.side_rows.branch = branch;
   }
   record.seen.raise(change.dot);
   normalize(record);
   put(old, std::move(record));
-  if (adds) table_.edit_side_rows(change.key, branch, change.edits);
+
+  if (!edited) return true;
+  if (base) edit_log_.add(*base, change.dot, change.edits);
+  if (!change.edits.empty()) table_.branches().edit(Branch::of(change.key, *edited), change.edits);
   return true;
+}
+
+// Returns false if the version needs something of its base that is damaged here.
+bool LocalCopy::inherit(const Record& old, const Version& base, const Change& change,
+                        Version& version) {
+  if (!change.keeps_value || version.value) return !base.damaged || !base.side_rows.exist();
+
+  Record loaded = old;
+  table_.load_values(loaded);
+  version.value = loaded.find(base.dot)->value;
+  return !loaded.find(base.dot)->damaged;
+}
+
+void LocalCopy::keep_offered(HeldRowsPtr draft) {
+  offered_.push_back({std::move(draft), kDraftIsKept / kTick});
+}
+
+HeldRowsPtr LocalCopy::take_offered(const Key& key, const SideRows& rows) {
+  const auto found = std::ranges::find_if(offered_, [&](const Offered& each) {
+    return each.draft->sum.equals(rows) && each.draft->key == key;
+  });
+  if (found == offered_.end()) return nullptr;
+
+  HeldRowsPtr draft = found->draft;
+  std::erase_if(offered_, [&](const Offered& each) { return each.draft == draft; });
+  return draft;
 }
 
 // ---- housekeeping ----------------------------------------------------------------------------
@@ -156,6 +210,13 @@ void LocalCopy::age() {
   header.ticks_since_aging = 0;
   header.history.age(header.clock);
   if (!scrub_from_) scrub_from_ = Key{};
+}
+
+void LocalCopy::tick() {
+  for (Offered& each : offered_) --each.ticks_left;
+  std::erase_if(offered_, [](const Offered& each) { return each.ticks_left < 0; });
+  std::erase_if(scrubbed_rows_, [](const HeldRowsPtr& held) { return held->is_deleted; });
+  table_.branches().tick();
 }
 
 // Positions and epochs keep growing.
@@ -169,65 +230,90 @@ void LocalCopy::erase_page() {
   for (const RecordPtr& record : records) table_.put(*record, Record{record->key});
 }
 
+// Returns false if no version is being read. An error ends the reading of this one.
+bool LocalCopy::scrub_rows() {
+  if (scrubbed_rows_.empty()) return false;
+  const HeldRowsPtr held = scrubbed_rows_.back();
+  scrubbed_rows_.pop_back();
+  if (read(*held, {held->next}).next) scrubbed_rows_.push_back(held);
+  return true;
+}
+
 // It reads more while much is deleted, so that tombstones cannot pile up.
 void LocalCopy::scrub() {
+  if (scrub_rows()) return;
   const std::size_t deleted = std::min(std::exchange(new_tombstones_, 0), 8 * limits_.page_records);
   if (!scrub_from_) return;
   const std::size_t count = limits_.page_records / 4 + 2 * deleted + 2;
   const Records records = table_.from(*std::exchange(scrub_from_, std::nullopt), count);
   const auto forgettable = [this](const Dot& dot) { return is_forgettable(dot); };
-  std::size_t bytes = 0, looked = 0;
+
+  PageBudget budget(limits_, 1 + deleted * kSmallBody / limits_.page_bytes);
+  std::size_t looked = 0;
   for (const RecordPtr& record : records) {
-    if (++looked == count || bytes >= limits_.page_bytes + deleted * kSmallBody)
-      return void(scrub_from_ = record->key);
-    if (record->lost || !record->versions.empty()) bytes += load(*record).loaded_bytes();
-    else if (std::ranges::all_of(record->seen.dots(), forgettable))
+    if (++looked == count || budget.is_spent()) return void(scrub_from_ = record->key);
+    if (record->lost || !record->versions.empty()) {
+      const Record loaded = load(*record);
+      loaded.spend(budget);
+      for (const Version& version : loaded.versions)
+        if (version.side_rows.apart) scrubbed_rows_.push_back(version.side_rows.apart->held);
+    } else if (std::ranges::all_of(record->seen.dots(), forgettable)) {
       table_.put(*record, Record{record->key});
+    }
   }
 }
 
 // ---- giving ----------------------------------------------------------------------------------
 
-Page LocalCopy::page_for(const Fetch& fetch) {
+// The patch has the present values, so it also fits any later version than the one in `known`.
+std::optional<SideRowEdits> LocalCopy::patch_for(const Key& key, const Version& version,
+                                                 const Clock& known) {
+  if (known.empty() || !version.side_rows.exist()) return std::nullopt;
+  const auto names = edit_log_.changed_since(known, version.side_rows.branch);
+  return names ? table_.branches().edits_to(Branch::of(key, version.side_rows.branch), *names)
+               : std::nullopt;
+}
+
+Page LocalCopy::page_for(const Fetch& fetch, Protocol protocol) {
+  const Loads loads = loads_for(protocol);
   const History& history = header().history;
   Page page{.id = fetch.id, .clock = clock(), .horizon = history.horizon};
   const auto known = history.known_to(fetch.clock, clock());
   if (fetch.needs_snapshot || !known || fetch.clock.meet(clock()).empty())
-    fill_snapshot(page, fetch);
-  else fill_delta(page, fetch, *known);
+    fill_snapshot(page, fetch, loads);
+  else fill_delta(page, fetch, loads, *known);
   return page;
 }
 
-void LocalCopy::fill_snapshot(Page& page, const Fetch& fetch) {
+void LocalCopy::fill_snapshot(Page& page, const Fetch& fetch, Loads loads) {
   page.is_snapshot = true;
   page.from = fetch.snapshot_from;
   page.total = header().records;
   const std::size_t growth = std::clamp<std::size_t>(fetch.growth, 1, limits_.max_snapshot_growth);
   const std::size_t count = growth * limits_.page_records;
-  std::size_t bytes = 0;
+  PageBudget budget(limits_, growth);
   for (const RecordPtr& record : table_.from(page.from, count + 1)) {
-    if (bytes >= growth * limits_.page_bytes || page.records.size() == count)
-      return void(page.next = record->key);
-    bytes += page.records.emplace_back(load(*record, fetch.clock)).loaded_bytes();
+    if (budget.is_spent() || page.records.size() == count) return void(page.next = record->key);
+    page.records.emplace_back(load(*record, fetch.clock, loads)).spend(budget);
   }
   page.is_last = true;
 }
 
 // A record that changes meanwhile moves to the end, so the last page makes the delta complete.
-void LocalCopy::fill_delta(Page& page, const Fetch& fetch, Position start) {
+void LocalCopy::fill_delta(Page& page, const Fetch& fetch, Loads loads, Position start) {
   const std::size_t growth = std::clamp<std::size_t>(fetch.growth, 1, limits_.max_page_growth);
   const std::size_t count = growth * limits_.page_records;
   page.delta = {start, start < fetch.delta.start ? start : std::max(start, fetch.delta.position)};
   const Records records = table_.after(page.delta.position, count);
   page.is_last = records.size() < count;
-  std::size_t bytes = 0;
+  PageBudget budget(limits_, growth);
   for (const RecordPtr& record : records) {
     if (record->lost || !fetch.clock.covers(record->seen)) {
-      if (bytes >= growth * limits_.page_bytes) {
+      if (budget.is_spent()) {
         page.is_last = false;
         break;
       }
-      bytes += page.records.emplace_back(load(*record, fetch.clock)).loaded_bytes();
+      page.records.emplace_back(load(*record, fetch.clock, loads)).spend(budget);
     }
     page.delta.position = record->position;
   }
@@ -235,6 +321,61 @@ void LocalCopy::fill_delta(Page& page, const Fetch& fetch, Position start) {
 }
 
 // ---- taking ----------------------------------------------------------------------------------
+
+bool LocalCopy::leads_to(const Key& key, const SideRows& from, const SideRowEdits& patch,
+                         const SideRows& to) {
+  Branches& branches = table_.branches();
+  try {
+    return branches.after_edits(key, from, patch).equals(to);
+  } catch (const DiskError&) {
+    if (!branches.is_damaged(from)) throw;
+    return false;
+  }
+}
+
+std::optional<Dot> LocalCopy::any_branch_of(const Key& key) {
+  const RecordPtr record = table_.find(key);
+  for (const Version& version : record->versions)
+    if (version.side_rows.exist()) return version.side_rows.branch;
+  return std::nullopt;
+}
+
+std::optional<MissingRows> LocalCopy::place_rows(Record& theirs, const Clock& their_clock) {
+  for (const Version& version : theirs.versions)
+    if (version.side_rows.apart) version.side_rows.apart->onto.reset();
+
+  // A trial shows which versions would lack their rows, and which branches would become free.
+  const Key& key = theirs.key;
+  const RecordPtr old = table_.find(key);
+  Record merged = old->lost ? Record{key} : *old;
+  const HasSeen by_me = [&](const Dot& dot) { return !old->lost && has_seen(key, dot); };
+  merge(merged, by_me, theirs, their_clock);
+  std::vector<SideRows> freed;
+  for (const Version& own : old->versions)
+    if (!merged.find(own.dot) && own.side_rows.exist() && !own.damaged &&
+        !table_.branches().is_damaged(own.side_rows))
+      freed.push_back(own.side_rows);
+
+  for (Version& version : theirs.versions) {
+    SideRows& rows = version.side_rows;
+    const Version* const kept = merged.find(version.dot);
+    if (!rows.apart || !kept || !kept->damaged) continue;
+    if (const HeldRowsPtr draft = rows.apart->held ? rows.apart->held : take_offered(key, rows)) {
+      rows.apart = in_draft(draft);
+      continue;
+    }
+
+    if (!rows.apart->patch) rows.apart->patch.emplace();
+    const auto base = std::ranges::find_if(
+        freed, [&](const SideRows& own) { return leads_to(key, own, *rows.apart->patch, rows); });
+    if (freed.empty()) return MissingRows{key, &rows, any_branch_of(key)};
+    if (base == freed.end())
+      return MissingRows{key, &rows, freed.front().branch, !rows.apart->is_compared};
+    rows.apart->onto = base->branch;
+    freed.erase(base);
+  }
+  return std::nullopt;
+}
 
 bool LocalCopy::has_left_behind(const Fence& fence, const Clock& theirs) const {
   return fence.ring == header().fence.ring &&
@@ -344,10 +485,30 @@ bool LocalCopy::take(const Copy& copy) {
   const auto is_ahead = [&](const Version& own) {
     return own.damaged && !copy.clock.covers(own.dot);
   };
-  const bool changed = merge(record, by_me, copy.record, copy.clock);
+  const bool is_merged = merge(record, by_me, copy.record, copy.clock);
+  const bool changed = mend_later_versions(record, copy) || is_merged;
   const bool is_final = std::ranges::none_of(record.versions, is_ahead);
   if (changed) put(*old, std::move(record));
   return is_final;
+}
+
+// Fetching many rows takes so long that a busy record is never as its copy has it. So the draft
+// gets the rows that have changed here since.
+bool LocalCopy::mend_later_versions(Record& record, const Copy& copy) {
+  for (Version& own : record.versions) {
+    if (!own.damaged || (own.value && !own.value->bytes)) continue;
+    const auto patch = patch_for(record.key, own, copy.clock);
+    for (const Version& theirs : copy.record.versions) {
+      const auto& apart = theirs.side_rows.apart;
+      if (!patch || !apart || !apart->held || record.find(theirs.dot) ||
+          !leads_to(record.key, apart->held->sum, *patch, own.side_rows))
+        continue;
+      own.damaged = false;
+      own.side_rows.apart = in_draft(apart->held, patch);
+      return true;
+    }
+  }
+  return false;
 }
 
 // A copy that may be older than a lost one must not take its place, so it is lost too.

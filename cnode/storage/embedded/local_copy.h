@@ -10,6 +10,7 @@
 
 #include <utility>
 
+#include "storage/embedded/edit_log.h"
 #include "storage/embedded/messages.h"
 #include "storage/embedded/table.h"
 
@@ -29,7 +30,20 @@ struct Write {
   std::optional<Dot> base;  // the replaced version whose side rows stay
   SideRowEdits edits;
   bool needs_sync = false;  // Even without `sync`, it commits only on the disks of a quorum.
+  HeldRowsPtr draft;        // It has all side rows, in place of `base` and `edits`.
 };
+
+// The side rows of a received version that have to be fetched before it can be taken.
+struct MissingRows {
+  Key key;
+  SideRows* rows;
+  std::optional<Dot> similar;  // a branch here that may have many of them
+  bool may_patch = false;      // The version replaces that of this branch.
+};
+
+constexpr Loads loads_for(Protocol protocol) {
+  return protocol == Protocol::paged_rows ? Loads::one_page : Loads::all_rows;
+}
 
 class LocalCopy {
  public:
@@ -41,9 +55,10 @@ class LocalCopy {
   const Clock& clock() const { return header().clock; }
 
   // Returns the record with the values and side rows of the versions that `known` does not cover.
-  Record inspect(const Record&, const Clock& known = {}, WithLazyRows = WithLazyRows::yes);
-  // The same, and damage makes it a suspect.
-  Record load(const Record&, const Clock& known = {}, WithLazyRows = WithLazyRows::yes);
+  Record inspect(const Record&, const Clock& known = {}, Loads = Loads::one_page);
+  // The same, and damage makes it a suspect. So it does for the next function.
+  Record load(const Record&, const Clock& known = {}, Loads = Loads::one_page);
+  RowsPage read(HeldRows&, const RowsWanted&);
 
   // ---- changes ---------------------------------------------------------------------------------
   // Applies a write of this member. Error: nothing has changed. REQUIRES: it is not partial.
@@ -52,13 +67,20 @@ class LocalCopy {
   bool is_ready(const Change&) const;
   // False: the whole record is needed instead. REQUIRES: it is its writer's next change.
   bool apply(const Change&);
+  // Keeps a draft for the change that will take it.
+  void keep_offered(HeldRowsPtr draft);
 
   // The observer sees each record just before it is replaced, and may load it.
   using Observer = std::function<void(const Record&)>;
   void before_change(Observer observer) { before_change_ = std::move(observer); }
 
   // ---- catching up -----------------------------------------------------------------------------
-  Page page_for(const Fetch&);
+  Page page_for(const Fetch&, Protocol);
+  // Finds a branch for each version whose rows are apart and needed, and returns the first that has
+  // none. A version that is taken without one is damaged. REQUIRES: take() follows at once.
+  std::optional<MissingRows> place_rows(Record& theirs, const Clock& their_clock);
+  // Returns the branch of some version of that key.
+  std::optional<Dot> any_branch_of(const Key&);
   // False: it does not continue the snapshot, and was ignored.
   bool take(const Page&, const Fence& of_source);
   bool continues_snapshot(const Page&) const;
@@ -79,6 +101,8 @@ class LocalCopy {
   // at the start, and after each age().
   void scrub();
   void age();
+  // Ends the drafts and holds that nobody needs any more.
+  void tick();
   // Forgets the clock and some records. The copy is partial until it is empty.
   void erase_page();
   // Moves the horizon past these changes, so that records and the history drop their writers.
@@ -95,23 +119,37 @@ class LocalCopy {
     Epoch here, there;
   };
 
+  struct Offered {
+    HeldRowsPtr draft;
+    std::int64_t ticks_left;
+  };
+
+  std::optional<SideRowEdits> patch_for(const Key&, const Version&, const Clock& known);
+  bool leads_to(const Key&, const SideRows& from, const SideRowEdits&, const SideRows& to);
+  HeldRowsPtr take_offered(const Key&, const SideRows&);
+  bool mend_later_versions(Record&, const Copy&);
+  bool scrub_rows();
   AbsentFloors absent_floors(const Page&, const Fence& of_source) const;
   bool has_seen(const Key&, const Dot&) const;
   Clock needed_by(const Record& lost) const;
   bool is_forgettable(const Dot&) const;
   bool apply_to(const Record& old, const Change&);
   bool change_record(const Record& old, const Change&);
+  bool inherit(const Record& old, const Version& base, const Change&, Version&);
   void put(const Record& old, Record);
   void merge_into(const Record& old, const Record& theirs, const Clock& their_clock,
                   AbsentFloors = {});
-  void fill_snapshot(Page&, const Fetch&);
-  void fill_delta(Page&, const Fetch&, Position start);
+  void fill_snapshot(Page&, const Fetch&, Loads);
+  void fill_delta(Page&, const Fetch&, Loads, Position start);
   void take_snapshot(const Page&, AbsentFloors);
   void adopt(const Clock&);
 
   Table table_;
   const Limits limits_;
+  EditLog edit_log_{limits_};
+  std::vector<Offered> offered_;
   std::optional<Key> scrub_from_ = Key{};
+  std::vector<HeldRowsPtr> scrubbed_rows_;
   std::size_t new_tombstones_ = 0;
   std::vector<Key> changed_;
   std::vector<Key> suspects_;

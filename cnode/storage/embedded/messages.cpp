@@ -1,5 +1,7 @@
 #include "storage/embedded/messages.h"
 
+#include <span>
+
 #include "storage/embedded/codec.h"
 
 namespace supervisorring::store {
@@ -42,9 +44,41 @@ void fields(auto& io, Is<Record> auto& record) {
   check(io, record.versions);
 }
 
+void fields(auto& io, Is<SideRowEdits> auto& edits) { io(edits.erase, edits.put); }
+
+// This ends a message. Without rows that are apart, it has no bytes, as in release 0.7.
+static void rows_apart(Encoder& out, std::span<const Record> records) {
+  const auto is_apart = [](const Version& each) { return each.side_rows.apart && !each.damaged; };
+  const auto has_any = [&](const Record& each) {
+    return std::ranges::any_of(each.versions, is_apart);
+  };
+  if (std::ranges::none_of(records, has_any)) return;
+
+  for (const Record& record : records) {
+    for (const Version& version : record.versions) {
+      out(is_apart(version));
+      if (is_apart(version)) out(version.side_rows.apart->patch);
+    }
+  }
+}
+static void rows_apart(Decoder& in, std::span<Record> records) {
+  if (in.is_done()) return;
+  for (Record& record : records) {
+    for (Version& version : record.versions) {
+      bool is_apart = false;
+      in(is_apart);
+      if (!is_apart) continue;
+
+      if (version.side_rows.are_here()) in.fail();
+      version.side_rows.apart = std::make_shared<RowsApart>();
+      in(version.side_rows.apart->patch);
+    }
+  }
+}
+
 static void fields_but_version(auto& io, Is<Change> auto& change) {
   io(change.dot, change.key, change.replaces, change.floor, change.base, change.keeps_value,
-     change.edits.erase, change.edits.put);
+     change.edits);
   check(io, change.floor);
 }
 void fields(Encoder& out, const Change& change) {
@@ -75,9 +109,20 @@ void fields(auto& io, Is<Fetch> auto& m) {
 void fields(auto& io, Is<Page> auto& m) {
   io(m.id, m.is_snapshot, m.is_last, m.from, m.next, m.delta, m.total, m.clock, m.horizon,
      m.records);
+  rows_apart(io, m.records);
 }
 void fields(auto& io, Is<Repair> auto& m) { io(m.key); }
-void fields(auto& io, Is<Copy> auto& m) { io(m.record, m.clock); }
+void fields(auto& io, Is<Copy> auto& m) {
+  io(m.record, m.clock);
+  rows_apart(io, {&m.record, 1});
+}
+void fields(auto& io, Is<Offer> auto& m) { io(m.key, m.rows.bytes, m.rows.digest); }
+void fields(auto& io, Is<FetchRows> auto& m) {
+  io(m.id, m.digest, m.wanted.from, m.wanted.end, m.wanted.growth, m.own);
+}
+void fields(auto& io, Is<Rows> auto& m) {
+  io(m.id, m.outcome, m.page.rows, m.page.next, m.shared, m.except);
+}
 
 namespace {
 

@@ -59,7 +59,8 @@ struct Fetch {
 };
 
 // A page of a snapshot has every record from `from` up to `next`, and one of a delta those that
-// have changed. Values that the receiver has seen are left out.
+// have changed. Values that the receiver has seen are left out. In a Page and in a Copy, the side
+// rows of a version may be apart, and the source then holds them for FetchRows.
 struct Page {
   std::int64_t id = 0;
   bool is_snapshot = false, is_last = false;
@@ -79,8 +80,35 @@ struct Copy {
   Clock clock;
 };
 
+// Release 0.7 knows neither rows that are apart, nor the next three messages.
+enum class Protocol : bool { whole_rows, paged_rows };
+
+// The sender is about to write a version with these side rows, and holds them for FetchRows.
+struct Offer {
+  Key key;
+  SideRows rows;
+};
+
+// Asks for a page of the rows with that digest, without those that the sender has.
+struct FetchRows {
+  std::int64_t id = 0;
+  std::uint64_t digest = 0;
+  RowsWanted wanted;
+  std::vector<Checksum> own;  // of the sender's rows in that range
+};
+struct Rows {
+  enum class Outcome : std::uint8_t { read, damaged, unavailable };
+  std::int64_t id = 0;
+  Outcome outcome = Outcome::unavailable;
+  RowsPage page = {};
+  // The page also has the first `shared` rows of `own`, except for those at these indexes.
+  std::size_t shared = 0;
+  std::vector<std::size_t> except = {};
+};
+
 // The index of an alternative is its tag on the wire.
-using Message = std::variant<Status, Changes, Ack, Fetch, Page, Repair, Copy>;
+using Message =
+    std::variant<Status, Changes, Ack, Fetch, Page, Repair, Copy, Offer, FetchRows, Rows>;
 
 std::string encode(const Message&);
 // It checks the checksums of the message and of each value.

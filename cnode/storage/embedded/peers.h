@@ -4,8 +4,10 @@
 #include <deque>
 #include <map>
 
+#include "storage/embedded/arrivals.h"
 #include "storage/embedded/limits.h"
 #include "storage/embedded/messages.h"
+#include "storage/embedded/row_loans.h"
 #include "supervisorring/time.h"
 
 namespace supervisorring::store {
@@ -41,6 +43,7 @@ struct LostWrites {
 
 // A member that is connected. All of it is forgotten when that member reconnects or restarts.
 struct Peer {
+  Protocol protocol = Protocol::paged_rows;
   std::optional<Status> status;  // the last one. Until the first, other messages are ignored
   ViewId view = ViewId::none;
   Clock clock;  // all that it is known to have
@@ -65,11 +68,14 @@ struct Peer {
   Round received = 0;
   Ack last_ack;
   std::optional<Instant> ack_by;  // Until then, the next Ack waits for the disk.
+  Arrivals arrivals;
+  RowLoans loans;
 
   // For CatchUp.
   struct Request {
     std::int64_t id;
     Instant sent_at;
+    Instant silent_since = sent_at;  // The rows of its page count as answers.
   };
   Clock at_first;  // what it had when it was first heard, as far as that is not synced here
   Clock ahead;     // the entries of `clock` that are not covered here
@@ -106,6 +112,10 @@ struct Peers {
   const Peer* heard(std::string_view member) const {
     const auto found = all.find(member);
     return found != all.end() && found->second.status ? &found->second : nullptr;
+  }
+  bool bring_copy_of(const Key& key) const {
+    return std::ranges::any_of(
+        all, [&](const auto& each) { return each.second.arrivals.has_copy_of(key); });
   }
   void send(const Member& to, Message message) {
     sends.push_back({to, std::make_shared<const Message>(std::move(message))});

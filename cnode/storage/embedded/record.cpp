@@ -15,7 +15,7 @@ void SideRows::remove(const SideRow& row) {
 bool SideRows::match(const std::vector<SideRow>& rows) const {
   SideRows found;
   for (const SideRow& row : rows) found.add(row);
-  return found.bytes == bytes && found.digest == digest;
+  return equals(found);
 }
 
 const Version* Record::find(const Dot& dot) const {
@@ -38,6 +38,19 @@ std::size_t Record::loaded_bytes() const {
     bytes += 64 + (version.value && version.value->bytes ? version.value->size : 0) +
              (version.side_rows.all ? version.side_rows.bytes : 0);
   return bytes;
+}
+
+void Record::spend(PageBudget& budget) const {
+  budget.spend(loaded_bytes(), 0);
+  for (const Version& version : versions) {
+    const SideRows& rows = version.side_rows;
+    if (rows.all) budget.spend(0, rows.all->size());
+    if (!rows.apart) continue;
+    if (!rows.apart->patch) return budget.spend(SIZE_MAX, SIZE_MAX);
+
+    budget.spend(0, rows.apart->patch->erase.size());
+    for (const SideRow& row : rows.apart->patch->put) budget.spend(row.size(), 1);
+  }
 }
 
 std::size_t Change::size() const {

@@ -8,18 +8,44 @@
 #include <functional>
 
 #include "storage/embedded/clock.h"
+#include "storage/embedded/limits.h"
 #include "storage/interface/types.h"
 
 namespace supervisorring::store {
+
+struct HeldRows;  // branches.h
+using HeldRowsPtr = std::shared_ptr<HeldRows>;
+
+// Asks for the first page of a range of side rows. An empty `end` is no bound.
+struct RowsWanted {
+  std::string from = {}, end = {};
+  std::size_t growth = 1;
+};
+
+// Stands for the side rows of a version that is transferred without them.
+struct RowsApart {
+  std::optional<SideRowEdits> patch = {};  // It may turn the receiver's rows into these.
+  HeldRowsPtr held = {};                   // The source has a hold, and the receiver a draft.
+
+  // These are the receiver's.
+  std::optional<Dot> onto = {};  // After the patch, this branch has the rows.
+  bool is_compared = false;      // A comparison of all rows has found no patch.
+};
 
 // The side rows of one version.
 struct SideRows {
   std::size_t bytes = 0;
   std::uint64_t digest = 0;  // the sum of their checksums
   Dot branch;                // they are stored under this name, which differs between replicas
-  std::shared_ptr<const std::vector<SideRow>> all;  // only in a record that is transferred
+  // A record that is loaded or transferred has one of these.
+  std::shared_ptr<const std::vector<SideRow>> all;
+  std::shared_ptr<RowsApart> apart;
 
   bool exist() const { return bytes > 0; }
+  bool are_here() const { return !exist() || all || (apart && apart->onto); }
+  bool equals(const SideRows& other) const {
+    return bytes == other.bytes && digest == other.digest;
+  }
   void add(const SideRow&);
   void remove(const SideRow&);
   bool match(const std::vector<SideRow>&) const;
@@ -33,9 +59,7 @@ struct Version {
   SideRows side_rows;
   bool damaged = false;  // this replica lacks its value or its side rows
 
-  bool is_loaded() const {
-    return !damaged && (!value || value->bytes) && (!side_rows.exist() || side_rows.all);
-  }
+  bool is_loaded() const { return !damaged && (!value || value->bytes) && side_rows.are_here(); }
 };
 using Versions = std::vector<Version>;
 
@@ -61,8 +85,14 @@ struct Record {
   bool is_absent() const { return versions.empty() && seen.empty() && !lost; }
   std::size_t value_bytes() const;
   std::size_t loaded_bytes() const;  // roughly what it takes in memory or in a message
+  // Counts a loaded record. Rows that have yet to be read take the rest of the page.
+  void spend(PageBudget&) const;
 };
 using RecordPtr = std::shared_ptr<const Record>;
+
+// As the base of a change, this stands for a draft that its writer has offered. No version has this
+// dot, so a replica without the draft fetches the record.
+inline constexpr Dot kOfferedDraft{};
 
 // One write. It is applied in its writer's order, and after the versions that it replaces.
 struct Change {

@@ -48,6 +48,7 @@ void Repairs::step(Instant now) {
   for (auto next = attempts_.begin(); next != attempts_.end();) {
     const auto attempt = next++;
     std::erase_if(attempt->second.awaited, [&](const Member& each) { return !peers_.heard(each); });
+    if (peers_.bring_copy_of(attempt->first)) attempt->second.until = now + kAwaitRepair;
     if (!attempt->second.awaited.empty() && now < attempt->second.until) continue;
     const auto over = attempts_.extract(attempt);
     RepairEnded& ended = ended_.emplace_back(RepairEnded{over.key(), false, false});
@@ -63,8 +64,10 @@ void Repairs::step(Instant now) {
 }
 
 void Repairs::tick(Instant now) {
-  for (const auto& [key, attempt] : attempts_)
+  for (const auto& [key, attempt] : attempts_) {
+    if (peers_.bring_copy_of(key)) continue;
     for (const Member& member : attempt.awaited) peers_.send(member, Repair{key});
+  }
   for (std::size_t left = std::min(damaged_.size(), kMaxAttemptsUnasked / 8); left > 0; --left) {
     const auto next = damaged_.upper_bound(retried_);
     retried_ = next == damaged_.end() ? *damaged_.begin() : *next;

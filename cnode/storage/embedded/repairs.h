@@ -1,7 +1,7 @@
 // Repairs: replaces damaged records with good copies from other members.
 //
 // An attempt asks every whole replica. It ends when the record is good, when all have answered in
-// vain, or after kAwaitRepair. The next read or scrub begins another one.
+// vain, or after kAwaitRepair without an answer. The next read or scrub begins another one.
 #pragma once
 
 #include <set>
@@ -29,6 +29,10 @@ class Repairs {
   void tick(Instant now);
   void changed(const Key&);
 
+  // The rows of only one copy are fetched at a time.
+  bool needs_rows_of(const Key& key) const {
+    return attempts_.contains(key) && !peers_.bring_copy_of(key);
+  }
   std::vector<RepairEnded> take_ended() { return std::exchange(ended_, {}); }
   std::size_t damaged() const { return damaged_.size(); }
   std::size_t repaired() const { return repaired_; }

@@ -22,6 +22,12 @@ void fetch_now(Peer& peer, Instant now) {
   peer.overdue = {};
 }
 
+// A repair asks again by itself, and the record of an offer is fetched after its change.
+void drop_arrivals(Peer& peer, Instant now) {
+  if (peer.arrivals.page()) CatchUp::page_failed(peer, now);
+  peer.arrivals.clear();
+}
+
 }  // namespace
 
 Replica::Replica(Member self, Writer writer, Disk& disk, const Limits& limits)
@@ -59,10 +65,16 @@ RecordPtr Replica::find(const Key& key) {
   return attempt([&] { record = copy_.table().find(key); }) ? lost_record(key) : record;
 }
 
-Record Replica::load(const Record& stored, WithLazyRows with_lazy) {
+Record Replica::load(const Record& stored, Loads loads) {
   Record record;
-  if (attempt([&] { record = copy_.load(stored, {}, with_lazy); })) return *lost_record(stored.key);
+  if (attempt([&] { record = copy_.load(stored, {}, loads); })) return *lost_record(stored.key);
   return record;
+}
+
+Result<RowsPage> Replica::read(HeldRows& held, const RowsWanted& wanted) {
+  RowsPage page;
+  if (auto error = attempt([&] { page = copy_.read(held, wanted); })) return *error;
+  return page;
 }
 
 Result<std::vector<SideRow>> Replica::side_rows(const Key& key, const Version& version,
@@ -71,14 +83,15 @@ Result<std::vector<SideRow>> Replica::side_rows(const Key& key, const Version& v
   if (!version.side_rows.exist()) return rows;
   if (version.damaged) return Error{"its side rows are damaged"};
 
-  const Dot& branch = version.side_rows.branch;
+  Branches& branches = copy_.table().branches();
+  const Branch branch = Branch::of(key, version.side_rows.branch);
   const auto error = attempt([&] {
     if (const auto* const range = std::get_if<RowRange>(&query)) {
-      rows = copy_.table().side_rows(key, branch, *range);
+      rows = branches.read(branch, *range);
       return;
     }
     for (const std::string& name : std::get<std::vector<std::string>>(query))
-      if (auto row = copy_.table().side_row(key, branch, name)) rows.push_back(*std::move(row));
+      if (auto row = branches.find(branch, name)) rows.push_back(*std::move(row));
     std::ranges::sort(rows, {}, &SideRow::name);
   });
   if (error) return *error;
@@ -102,12 +115,32 @@ Result<std::vector<DueRow>> Replica::due(DueTime until, const DueRow& cursor, st
   return rows;
 }
 
-Result<Page> Replica::page_for(const Fetch& fetch) {
-  if (header().copy_state == CopyState::partial)
-    return Error{"this member has only a part of the store"};
-  Page page;
-  if (auto error = attempt([&] { page = copy_.page_for(fetch); })) return *error;
-  return page;
+std::optional<Key> Replica::owner_of(const Key& stored) {
+  std::optional<Key> owner;
+  attempt([&] { owner = copy_.table().branches().owner_of(stored); });
+  return owner;
+}
+
+// ---- drafts ----------------------------------------------------------------------------------
+
+std::optional<Error> Replica::append(HeldRows& draft, const std::vector<SideRow>& rows) {
+  return attempt([&] {
+    copy_.table().branches().append(draft, rows);
+    disk_writes_.hurry();
+  });
+}
+
+void Replica::offer(const HeldRowsPtr& draft, Instant now) {
+  for (auto& [member, peer] : peers_.all) {
+    if (!draft->sum.exist() || !peer.is_whole() || peer.protocol != Protocol::paged_rows) continue;
+    peer.loans.offer(draft, now);
+    peers_.send(member, Offer{draft->key, draft->sum});
+  }
+}
+
+bool Replica::is_being_fetched(const HeldRowsPtr& draft, Instant now) const {
+  return std::ranges::any_of(
+      peers_.all, [&](const auto& each) { return each.second.loans.awaits(draft, now); });
 }
 
 // ---- requests --------------------------------------------------------------------------------
@@ -194,8 +227,8 @@ void Replica::activated(Epoch epoch) {
   copy_.table().change_header().fence = {first.second, epoch};
 }
 
-void Replica::connected(const Member& member) {
-  send_status(member, peers_.all[member] = {}, Asks::yes);
+void Replica::connected(const Member& member, Protocol protocol) {
+  send_status(member, peers_.all[member] = {protocol}, Asks::yes);
 }
 
 void Replica::send_status(const Member& member, Peer& peer, Asks asks) {
@@ -240,7 +273,7 @@ void Replica::handle(const Member& member, Peer& peer, Status& status, Instant n
   if (status.writer == writer_ || status.clock.of(writer_) > outbox_.last()) return;
   // Each start has a new writer, and what the last one confirmed from memory may be gone.
   const bool is_first = !peer.status || peer.writer() != status.writer;
-  if (is_first) peer = {.at_first = status.clock};
+  if (is_first) peer = {.protocol = peer.protocol, .at_first = status.clock};
   if (is_first || status.asks) send_status(member, peer, Asks::no);
   if (is_first) outbox_.begin_with(peer);
   if (status.asks) disk_writes_.hurry();
@@ -280,19 +313,31 @@ void Replica::handle(const Member&, Peer& peer, const Ack& ack, Instant) {
   peer.has(ack.recent);
 }
 
-void Replica::handle(const Member& member, Peer& peer, const Fetch& fetch, Instant) {
-  auto page = page_for(fetch);
-  peer.unanswered = page ? std::nullopt : std::optional(fetch);
-  if (page) peers_.send(member, std::move(*page));
+void Replica::handle(const Member& member, Peer& peer, const Fetch& fetch, Instant now) {
+  peer.unanswered = fetch;
+  if (header().copy_state == CopyState::partial) return;
+  attempt([&] {
+    Page page = copy_.page_for(fetch, peer.protocol);
+    peer.unanswered.reset();
+    peer.loans.lend(page, now);
+    peers_.send(member, std::move(page));
+  });
 }
 
-void Replica::handle(const Member& member, Peer& peer, const Page& page, Instant now) {
+void Replica::handle(const Member& member, Peer& peer, Page& page, Instant now) {
   if (page.clock.of(writer_) > outbox_.last()) return;
+  if (std::ranges::none_of(page.records, has_rows_apart))
+    return take_page(member, peer, page, peer.status->fence, now);
+  peer.arrivals.add(Arrivals::FencedPage{std::move(page), peer.status->fence});
+}
+
+void Replica::take_page(const Member& member, Peer& peer, const Page& page, const Fence& fence,
+                        Instant now) {
   for (const Dot& dot : page.clock.dots())
     if (!clock().covers(dot)) recent_.raise(dot);
   if (copy_.continues_snapshot(page) && !mutated(Mutation::endless_delta))
     attempt([&] { replay_inboxes(page.clock); });
-  catch_up_.received(member, peer, page, now);
+  catch_up_.received(member, peer, page, fence, now);
   for (Write& deletion : copy_.take_late_writes()) (void)write(std::move(deletion), now);
   // A change behind a gap cannot be applied, and one behind the horizon might be applied twice.
   const auto is_useless = [&](const Dot& dot) {
@@ -317,13 +362,59 @@ void Replica::replay_inboxes(const Clock& of_page) {
   }
 }
 
-void Replica::handle(const Member& member, Peer&, const Repair& repair, Instant) {
-  if (header().copy_state == CopyState::whole)
-    peers_.send(member, Copy{load(*find(repair.key)), clock()});
+void Replica::handle(const Member& member, Peer& peer, const Repair& repair, Instant now) {
+  if (header().copy_state != CopyState::whole) return;
+  Copy copy{load(*find(repair.key), loads_for(peer.protocol)), clock()};
+  peer.loans.lend(copy, now);
+  peers_.send(member, std::move(copy));
 }
 
-void Replica::handle(const Member& member, Peer&, const Copy& copy, Instant) {
-  repairs_.received(member, copy);
+void Replica::handle(const Member& member, Peer& peer, Copy& copy, Instant) {
+  if (!has_rows_apart(copy.record)) repairs_.received(member, copy);
+  else if (repairs_.needs_rows_of(copy.record.key)) peer.arrivals.add(std::move(copy));
+}
+
+// ---- side rows that are apart ----------------------------------------------------------------
+
+void Replica::handle(const Member&, Peer& peer, Offer& offer, Instant) {
+  if (header().copy_state == CopyState::whole) peer.arrivals.add(std::move(offer));
+}
+
+void Replica::handle(const Member& member, Peer& peer, const FetchRows& fetch, Instant now) {
+  Rows answer{fetch.id};
+  attempt([&] { answer = peer.loans.answer(copy_, fetch, now); });
+  peers_.send(member, std::move(answer));
+}
+
+void Replica::handle(const Member&, Peer& peer, Rows& rows, Instant now) {
+  if (attempt([&] { peer.arrivals.received(std::move(rows), now); })) drop_arrivals(peer, now);
+  disk_writes_.hurry();
+}
+
+void Replica::take_arrival(const Member& member, Peer& peer, const Arrivals::Arrival& arrival,
+                           Instant now) {
+  if (const auto* const fenced = std::get_if<Arrivals::FencedPage>(&arrival))
+    take_page(member, peer, fenced->page, fenced->fence, now);
+  else if (const auto* const copy = std::get_if<Copy>(&arrival)) repairs_.received(member, *copy);
+  else if (const auto& apart = std::get<Offer>(arrival).rows.apart) copy_.keep_offered(apart->held);
+}
+
+void Replica::fetch_rows(const Member& member, Peer& peer, Instant now) {
+  Arrivals& arrivals = peer.arrivals;
+  const Instant silent_since = arrivals.asked_at().value_or(now);
+  if (now - silent_since >= kPageIsLost) return drop_arrivals(peer, now);
+  if (const Page* const page = arrivals.page()) {
+    if (peer.request && peer.request->id == page->id) peer.request->silent_since = silent_since;
+    else arrivals.drop_page();
+  }
+
+  const auto error = attempt([&] {
+    while (const auto complete = arrivals.take_complete(copy_, limits_))
+      take_arrival(member, peer, *complete, now);
+    if (!disk_writes_.takes_page()) return;
+    if (auto fetch = arrivals.ask(++row_requests_, now)) peers_.send(member, *std::move(fetch));
+  });
+  if (error) drop_arrivals(peer, now);
 }
 
 // ---- the changes of others -------------------------------------------------------------------
@@ -427,6 +518,8 @@ void Replica::tick(Instant now, Serves serves) {
     if (!peer.status || is_stuck || peer.told < outbox_.last() || ticks_ % kTicksPerStatus == 0)
       send_status(member, peer, Asks{!peer.status || is_stuck});
   outbox_.remind(now);
+  for (auto& [member, peer] : peers_.all) peer.loans.tick(peer.clock, now);
+  copy_.tick();
   if (header().copy_state != CopyState::whole) return;
   for (auto& [member, peer] : peers_.all)
     if (const auto fetch = peer.unanswered) handle(member, peer, *fetch, now);
@@ -436,12 +529,18 @@ void Replica::tick(Instant now, Serves serves) {
 }
 
 Effects Replica::step(Instant now) {
+  stepped_at_ = now;
+  for (auto& [member, peer] : peers_.all)
+    if (!peer.arrivals.empty()) fetch_rows(member, peer, now);
   apply_inboxes(now);
   catch_up_.step(now);
   Effects effects{{}, copy_.take_changed(), {}};
   attempt([&] {
     for (const Key& key : effects.changed) repairs_.changed(key);
     repairs_.step(now);
+  });
+  attempt([&] {
+    if (copy_.table().collect_garbage()) disk_writes_.hurry();
   });
   const std::pair state(header().copy_state, disk_state());
   if (std::exchange(announced_, state) != state)
@@ -456,6 +555,7 @@ Effects Replica::step(Instant now) {
 }
 
 std::optional<Instant> Replica::next_timeout() const {
+  if (copy_.table().branches().has_garbage()) return stepped_at_;
   std::optional<Instant> next;
   for (const auto& each :
        {outbox_.next_timeout(), catch_up_.next_timeout(), disk_writes_.next_timeout()})

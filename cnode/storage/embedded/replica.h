@@ -7,7 +7,7 @@
 //   - A member tells its clock before it answers anything in a new view. So a member that has
 //     caught up with all members of a view has every write that committed in an earlier one.
 //   - A partial replica is not read, confirms no write and is nobody's source.
-//   - Memory depends on the limits, and not on the number of records.
+//   - Memory depends on the limits, and not on the number of records or their side rows.
 //
 // It is a sans-IO state machine, but for the reads of its Disk. Call step() after the inputs and at
 // next_timeout(), and tick() every kTick. Only the constructor throws DiskError.
@@ -35,12 +35,27 @@ class Replica {
   // These return the local copy, with tombstones. Pass a barrier first to read what has committed.
   Records group(const std::string& name);
   RecordPtr find(const Key&);
-  Record load(const Record&, WithLazyRows = WithLazyRows::yes);
+  Record load(const Record&, Loads);
+  // The result has the side rows of a current version as they are now, for as long as it is kept.
+  HeldRowsPtr hold(const Key& key, const Version& version) {
+    return copy_.table().branches().hold(key, version.side_rows);
+  }
+  Result<RowsPage> read(HeldRows&, const RowsWanted&);
   // Returns those side rows of a current version, in the order of their names.
   Result<std::vector<SideRow>> side_rows(const Key&, const Version&, const RowQuery&);
   Result<Records> scan(const Key& first, std::size_t count);
   // Returns the side rows after the cursor that are due by then, as far as they are on the disk.
   Result<std::vector<DueRow>> due(DueTime until, const DueRow& cursor, std::size_t count);
+  // Takes the key of such a row, and returns that of its record, if there is one.
+  std::optional<Key> owner_of(const Key& stored);
+
+  // ---- writing many side rows: fill a draft, offer it, and then pass it to write() -------------
+  HeldRowsPtr begin_draft(const Key& key) { return copy_.table().branches().begin_draft(key); }
+  // Call it when disk().takes_page(). The names have to ascend.
+  std::optional<Error> append(HeldRows& draft, const std::vector<SideRow>&);
+  // The others fetch the draft beforehand, since later writes would have to wait for that.
+  void offer(const HeldRowsPtr& draft, Instant now);
+  bool is_being_fetched(const HeldRowsPtr& draft, Instant now) const;
 
   // ---- requests --------------------------------------------------------------------------------
   // The write has committed when committed() reaches the result. Error: it is not written.
@@ -73,7 +88,7 @@ class Replica {
   void set_group(Group);
   // The member is active in its view, which has voters and begins with that epoch.
   void activated(Epoch);
-  void connected(const Member&);
+  void connected(const Member&, Protocol = Protocol::paged_rows);
   void disconnected(const Member& member) { peers_.all.erase(member); }
   void received(const Member&, Message, Instant now);
   // Applies a change that another member has relayed, if it is its writer's next one.
@@ -89,8 +104,8 @@ class Replica {
   // ---- outputs ---------------------------------------------------------------------------------
   Effects step(Instant now);
   std::optional<Instant> next_timeout() const;
-  Result<Page> page_for(const Fetch&);
 
+  const Limits& limits() const { return limits_; }
   const Header& header() const { return copy_.header(); }
   const Clock& clock() const { return copy_.clock(); }
   Dot next_dot() const { return {writer_, outbox_.last() + 1}; }
@@ -114,9 +129,15 @@ class Replica {
   void handle(const Member&, Peer&, Changes&, Instant now);
   void handle(const Member&, Peer&, const Ack&, Instant now);
   void handle(const Member&, Peer&, const Fetch&, Instant now);
-  void handle(const Member&, Peer&, const Page&, Instant now);
+  void handle(const Member&, Peer&, Page&, Instant now);
   void handle(const Member&, Peer&, const Repair&, Instant now);
-  void handle(const Member&, Peer&, const Copy&, Instant now);
+  void handle(const Member&, Peer&, Copy&, Instant now);
+  void handle(const Member&, Peer&, Offer&, Instant now);
+  void handle(const Member&, Peer&, const FetchRows&, Instant now);
+  void handle(const Member&, Peer&, Rows&, Instant now);
+  void take_page(const Member&, Peer&, const Page&, const Fence&, Instant now);
+  void take_arrival(const Member&, Peer&, const Arrivals::Arrival&, Instant now);
+  void fetch_rows(const Member&, Peer&, Instant now);
 
   enum class Asks : bool { no, yes };
   void send_status(const Member&, Peer&, Asks);
@@ -144,7 +165,8 @@ class Replica {
   Clock recent_;  // the writers that have been heard of in this view
   std::pair<CopyState, DiskState> announced_;
   bool is_hurried_ = false;
-  std::int64_t ticks_ = 0;
+  std::int64_t ticks_ = 0, row_requests_ = 0;
+  Instant stepped_at_{};
   Sequence written_at_tick_ = 0;
   std::optional<std::string> corruption_;
   std::function<void(const Change&)> observer_;

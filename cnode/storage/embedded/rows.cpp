@@ -42,6 +42,12 @@ Checksum seed_of(const SideRowId& id, DueTime due) {
   return checksum_of(SideRow{id.name, due, id.branch});
 }
 
+std::string encode_key(const Key& key) {
+  Encoder out;
+  out(key);
+  return out.take();
+}
+
 }  // namespace
 
 // The clock is stored as its difference from the horizon.
@@ -123,8 +129,8 @@ std::string branch_name(const Dot& dot) {
   return out.take();
 }
 
-StoredSideRow to_stored(const Key& key, const Dot& branch, const SideRow& row) {
-  StoredSideRow stored{{key, branch_name(branch), row.name}, row.due, {}};
+StoredSideRow to_stored(const Branch& branch, const SideRow& row) {
+  StoredSideRow stored{branch.id_of(row.name), row.due, {}};
   Encoder out(row.bytes.size() + 16);
   out(row.bytes);
   stored.sealed = out.seal(seed_of(stored.id, row.due));
@@ -136,6 +142,31 @@ std::optional<SideRow> from_stored(const StoredSideRow& stored) {
   SideRow row{stored.id.name, stored.due, {}};
   in(row.bytes);
   return in.is_done() ? std::optional(std::move(row)) : std::nullopt;
+}
+
+Key key_of_side_rows(const Key& key) {
+  return needs_alias(key) ? Key{{}, sha256_of(encode_key(key))} : key;
+}
+
+StoredSideRow alias_row(const Key& key) {
+  return to_stored({key_of_side_rows(key), {}}, {.bytes = encode_key(key)});
+}
+
+std::optional<Key> key_named_by(const StoredSideRow& stored) {
+  const std::string bytes = from_stored(stored).value_or(SideRow{}).bytes;
+  Decoder in(bytes);
+  Key key;
+  in(key);
+  return in.is_done() ? std::optional(std::move(key)) : std::nullopt;
+}
+
+StoredSideRow marker_of(const Branch& branch) {
+  return to_stored(markers(), {.name = branch.name, .bytes = encode_key(branch.key)});
+}
+
+std::optional<Branch> branch_marked_by(const StoredSideRow& marker) {
+  const std::optional<Key> key = key_named_by(marker);
+  return key ? std::optional(Branch{*key, marker.id.name}) : std::nullopt;
 }
 
 }  // namespace supervisorring::store

@@ -54,8 +54,37 @@ Record from_row(Row);
 // Loads the values, and marks the versions whose values are damaged.
 void attach_body(Record&, const std::shared_ptr<const std::string>& body);
 
+// Each side row repeats its key, so a longer one is replaced by an alias, which is its SHA-256.
+inline constexpr std::size_t kMaxRepeatedKey = 256;
+inline bool needs_alias(const Key& key) {
+  return key.name.size() + key.part.size() > kMaxRepeatedKey;
+}
+Key key_of_side_rows(const Key&);
+// No record has an empty name.
+inline bool is_alias(const Key& stored) { return stored.name.empty() && !stored.part.empty(); }
+// This row leads from the alias back to the key. It is in no branch.
+StoredSideRow alias_row(const Key&);
+std::optional<Key> key_named_by(const StoredSideRow&);
+
 std::string branch_name(const Dot&);
-StoredSideRow to_stored(const Key&, const Dot& branch, const SideRow&);
+
+// Where the side rows of one version are stored.
+struct Branch {
+  Key key;
+  std::string name;
+
+  static Branch of(const Key& key, const Dot& dot) {
+    return {key_of_side_rows(key), branch_name(dot)};
+  }
+  SideRowId id_of(std::string row) const { return {key, name, std::move(row)}; }
+};
+
+StoredSideRow to_stored(const Branch&, const SideRow&);
 std::optional<SideRow> from_stored(const StoredSideRow&);  // nullopt: it is damaged
+
+// The markers of the branches that belong to no version are side rows of the empty key.
+inline Branch markers() { return {{}, "loose"}; }
+StoredSideRow marker_of(const Branch&);
+std::optional<Branch> branch_marked_by(const StoredSideRow&);
 
 }  // namespace supervisorring::store

@@ -10,7 +10,6 @@ namespace {
 constexpr std::size_t kRecordOverhead = 320, kEntryOverhead = 160;
 
 std::size_t memory_of(const Record& record) { return kRecordOverhead + record.loaded_bytes(); }
-std::size_t memory_of(const StoredSideRow& row) { return kRecordOverhead + row.sealed.size(); }
 
 bool lacks_value(const Version& version) {
   return version.value && !version.value->bytes && !version.damaged;
@@ -121,128 +120,6 @@ void Table::load_values(Record& record) {
   else attach_body(record, disk_.body(record.position));
 }
 
-// ---- side rows -------------------------------------------------------------------------------
-
-std::vector<StoredSideRow> Table::side_rows_of_all_branches(const Key& key) {
-  const SideRowId first{key, "", ""};
-  std::vector<StoredSideRow> rows;
-  disk_.side_rows_from(first, [&](StoredSideRow&& row) {
-    if (row.id.key != key) return false;
-    if (!unwritten_side_rows_.contains(row.id)) rows.push_back(std::move(row));
-    return true;
-  });
-  for (auto newer = unwritten_side_rows_.lower_bound(first);
-       newer != unwritten_side_rows_.end() && newer->first.key == key; ++newer)
-    if (!newer->second.row.sealed.empty()) rows.push_back(newer->second.row);
-  return rows;
-}
-
-// It returns them in the order of their names. An empty `end` is the end of the branch.
-std::vector<StoredSideRow> Table::stored_side_rows(const Key& key, const Dot& branch,
-                                                   const RowRange& range) {
-  const SideRowId from{key, branch_name(branch), range.from};
-  const SideRowId end{key, range.end.empty() ? from.branch + '\0' : from.branch, range.end};
-  if (end <= from) return {};
-  const bool is_last = range.side == RowRange::Side::last;
-
-  std::vector<StoredSideRow> rows;
-  const auto take = [&](StoredSideRow&& row) {
-    if (row.id < from || row.id >= end) return false;
-    if (!unwritten_side_rows_.contains(row.id)) rows.push_back(std::move(row));
-    return rows.size() < range.count;
-  };
-  if (is_last) disk_.side_rows_before(end, take);
-  else disk_.side_rows_from(from, take);
-
-  const auto take_unwritten = [&](auto next, auto stop) {
-    for (std::size_t left = range.count; left > 0 && next != stop; ++next) {
-      if (next->second.row.sealed.empty()) continue;
-      rows.push_back(next->second.row);
-      --left;
-    }
-  };
-  const auto first = unwritten_side_rows_.lower_bound(from);
-  const auto past = unwritten_side_rows_.lower_bound(end);
-  if (is_last) take_unwritten(std::make_reverse_iterator(past), std::make_reverse_iterator(first));
-  else take_unwritten(first, past);
-
-  std::ranges::sort(
-      rows, {}, [](const StoredSideRow& row) -> auto& { return row.id.name; });
-  if (rows.size() > range.count && is_last)
-    rows.erase(rows.begin(), rows.end() - static_cast<std::ptrdiff_t>(range.count));
-  if (rows.size() > range.count) rows.resize(range.count);
-  return rows;
-}
-
-std::vector<SideRow> Table::side_rows(const Key& key, const Dot& branch, const RowRange& range) {
-  std::vector<SideRow> rows;
-  for (const StoredSideRow& stored : stored_side_rows(key, branch, range)) {
-    auto row = from_stored(stored);
-    if (!row) throw DiskError{"a side row has a wrong checksum"};
-    rows.push_back(*std::move(row));
-  }
-  return rows;
-}
-
-void Table::load_side_rows(const Key& key, Version& version, WithLazyRows with_lazy) {
-  if (!version.side_rows.exist() || version.damaged) return;
-  const Dot& branch = version.side_rows.branch;
-  const auto between = [&](const char* from, const char* end, std::size_t count) {
-    return stored_side_rows(key, branch, {from, end, RowRange::Side::first, count});
-  };
-  const bool skips = with_lazy == WithLazyRows::no && !between(kLazyRows, kLazyRowsEnd, 1).empty();
-  std::vector<StoredSideRow> found = between("", skips ? kLazyRows : "", SIZE_MAX);
-  if (skips) std::ranges::move(between(kLazyRowsEnd, "", SIZE_MAX), std::back_inserter(found));
-
-  std::vector<SideRow> rows;
-  for (const StoredSideRow& stored : found)
-    if (auto row = from_stored(stored)) rows.push_back(*std::move(row));
-  if (skips ? rows.size() < found.size() : !version.side_rows.match(rows)) version.damaged = true;
-  else version.side_rows.all = std::make_shared<const std::vector<SideRow>>(std::move(rows));
-}
-
-std::optional<SideRow> Table::side_row(const Key& key, const Dot& branch, const std::string& name) {
-  const SideRowId id{key, branch_name(branch), name};
-  if (const auto newer = unwritten_side_rows_.find(id); newer != unwritten_side_rows_.end())
-    return from_stored(newer->second.row);
-  std::optional<SideRow> found;
-  disk_.side_rows_from(id, [&](StoredSideRow&& row) {
-    if (row.id != id) return false;
-    found = from_stored(row);
-    if (!found) throw DiskError{"a side row has a wrong checksum"};
-    return false;
-  });
-  return found;
-}
-
-void Table::put_side_row(StoredSideRow row) {
-  const auto [entry, is_new] = unwritten_side_rows_.try_emplace(row.id);
-  backlog_ += memory_of(row) - (is_new ? 0 : memory_of(entry->second.row));
-  entry->second = {std::move(row), header_.history.last()};
-  header_.has_had_side_rows = true;
-}
-
-void Table::edit_side_rows(const Key& key, const Dot& branch, const SideRowEdits& edits) {
-  for (const std::string& name : edits.erase) put_side_row({{key, branch_name(branch), name}});
-  for (const SideRow& row : edits.put) put_side_row(to_stored(key, branch, row));
-}
-
-// Returns the side rows of the branches that `record` does not continue.
-std::vector<StoredSideRow> Table::unused_side_rows(const Record& old, const Record& record) {
-  if (old.lost) return side_rows_of_all_branches(old.key);
-  std::vector<StoredSideRow> unused;
-  for (const Version& version : old.versions) {
-    const auto continues = [&](const Version& each) {
-      return each.side_rows.exist() && !each.side_rows.all &&
-             each.side_rows.branch == version.side_rows.branch;
-    };
-    if (!version.side_rows.exist() || std::ranges::any_of(record.versions, continues)) continue;
-    std::ranges::move(stored_side_rows(old.key, version.side_rows.branch, {.count = SIZE_MAX}),
-                      std::back_inserter(unused));
-  }
-  return unused;
-}
-
 // ---- writing ---------------------------------------------------------------------------------
 
 void Table::put(const Record& old, Record record) {
@@ -252,21 +129,18 @@ void Table::put(const Record& old, Record record) {
     for (Version& version : record.versions)
       if (lacks_value(version)) version = *loaded.find(version.dot);
   }
-  const std::vector<StoredSideRow> unused = unused_side_rows(old, record);
   record.position = change_header().history.add(record.seen, limits_.segment_length);
-  for (const StoredSideRow& row : unused) put_side_row({row.id});
-  for (Version& version : record.versions) {
-    const auto rows = std::exchange(version.side_rows.all, nullptr);
-    if (!rows) continue;
-    version.side_rows.branch = version.dot;
-    for (const SideRow& row : *rows) put_side_row(to_stored(record.key, version.dot, row));
-  }
+  branches_.replace(old, record);
   count(old, record);
   const auto stored = std::make_shared<const Record>(std::move(record));
   RecordPtr& unwritten = unwritten_[stored->key];
   backlog_ += memory_of(*stored) - (unwritten ? memory_of(*unwritten) : 0);
   unwritten = stored;
   update_cache(stored);
+}
+
+bool Table::collect_garbage() {
+  return branches_.collect([this](const Key& key) { return find(key); });
 }
 
 void Table::count(const Record& old, const Record& record) {
@@ -306,14 +180,13 @@ void Table::trim_cache() {
 
 Transaction Table::take_transaction() {
   is_changed_ = false;
-  Transaction transaction{{}, {}, encode_header(header_)};
+  Transaction transaction{{}, side_rows_.take_transaction(), encode_header(header_)};
   Records records;
   records.reserve(unwritten_.size());
   for (const auto& [key, record] : unwritten_) records.push_back(record);
   std::ranges::sort(records, {}, &Record::position);  // so that the disk appends them
   transaction.rows.reserve(records.size());
   for (const RecordPtr& record : records) transaction.rows.push_back(to_row(*record));
-  for (const auto& [id, each] : unwritten_side_rows_) transaction.side_rows.push_back(each.row);
   return transaction;
 }
 
@@ -323,11 +196,7 @@ void Table::written(Position up_to) {
     backlog_ -= memory_of(*each.second);
     return true;
   });
-  std::erase_if(unwritten_side_rows_, [&](const auto& each) {
-    if (each.second.position > up_to) return false;
-    backlog_ -= memory_of(each.second.row);
-    return true;
-  });
+  side_rows_.written(up_to);
 }
 
 }  // namespace supervisorring::store

@@ -9,8 +9,7 @@
 #include <map>
 #include <unordered_map>
 
-#include "storage/embedded/limits.h"
-#include "storage/embedded/rows.h"
+#include "storage/embedded/branches.h"
 
 namespace supervisorring::store {
 
@@ -19,6 +18,8 @@ using Records = std::vector<RecordPtr>;
 class Table {
  public:
   Table(Disk& disk, const Limits& limits);
+  Table(const Table&) = delete;
+  Table& operator=(const Table&) = delete;
 
   const Header& header() const { return header_; }
   Header& change_header() {
@@ -34,23 +35,20 @@ class Table {
   // These return at most `count` records. Fewer mean that there are no more.
   Records from(const Key&, std::size_t count);
   Records after(Position, std::size_t count);
-  // These mark the versions that they find damaged. REQUIRES: the record is current.
+  // It marks the versions that it finds damaged. REQUIRES: the record is current.
   void load_values(Record&);
-  // Without the lazy rows of a version, its digest cannot show that another row is missing.
-  void load_side_rows(const Key&, Version&, WithLazyRows = WithLazyRows::yes);
-  // For these, a damaged row is an error.
-  std::optional<SideRow> side_row(const Key&, const Dot& branch, const std::string& name);
-  // Returns them in the order of their names.
-  std::vector<SideRow> side_rows(const Key&, const Dot& branch, const RowRange&);
+  Branches& branches() { return branches_; }
+  const Branches& branches() const { return branches_; }
 
   // ---- writing ---------------------------------------------------------------------------------
   // Replaces `old`, which is current. Versions that come with their side rows get a new branch.
   void put(const Record& old, Record);
-  // REQUIRES: it directly follows the put() of the version that has these edits.
-  void edit_side_rows(const Key&, const Dot& branch, const SideRowEdits&);
+  // Call it in each step. Returns true if it has erased a page of rows that no version has.
+  bool collect_garbage();
 
-  bool is_changed() const { return is_changed_; }  // since the last transaction was taken
-  std::size_t backlog() const { return backlog_; }
+  // Tells whether anything has changed since the last transaction was taken.
+  bool is_changed() const { return is_changed_ || side_rows_.is_changed(); }
+  std::size_t backlog() const { return backlog_ + side_rows_.backlog(); }
   // Returns all that has not been written, which reaches up to header().history.last().
   Transaction take_transaction();
   void written(Position up_to);
@@ -61,17 +59,9 @@ class Table {
     Records records;
     std::size_t bytes = 0;
   };
-  struct UnwrittenSideRow {
-    StoredSideRow row;
-    Position position;
-  };
 
   template <class Wanted>
   Records read_while(const Key& first, Wanted);
-  std::vector<StoredSideRow> side_rows_of_all_branches(const Key&);
-  std::vector<StoredSideRow> stored_side_rows(const Key&, const Dot& branch, const RowRange&);
-  std::vector<StoredSideRow> unused_side_rows(const Record& old, const Record&);
-  void put_side_row(StoredSideRow);
   void count(const Record& old, const Record&);
   void update_cache(const RecordPtr&);
   void trim_cache();
@@ -82,8 +72,9 @@ class Table {
   bool is_changed_ = false;
 
   std::map<Key, RecordPtr> unwritten_;  // with their values. An absent record erases its row
-  std::map<SideRowId, UnwrittenSideRow> unwritten_side_rows_;
   std::size_t backlog_ = 0;
+  SideTable side_rows_{disk_, header_, limits_};
+  Branches branches_{side_rows_, limits_};
 
   std::list<Cached> cache_;  // the most recently used first
   std::unordered_map<std::string_view, std::list<Cached>::iterator> cached_;

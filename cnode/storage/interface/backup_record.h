@@ -44,6 +44,10 @@ Term to_term(const BackupRecord&);
 // Reads any version, and verifies the checksum.
 Result<BackupRecord> read_backup_record(const Term&);
 
+inline StoreResult import_has_ended() {
+  return StoreResult::permanent("the import of a state with many rows was interrupted");
+}
+
 // Returns an error unless the member is in a view.
 std::optional<StoreResult> why_no_backup(const RingView&, const CurrentView&);
 

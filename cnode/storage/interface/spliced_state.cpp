@@ -20,8 +20,7 @@ constexpr std::size_t kFieldsAt = kMark.size() + kFormatAndBinaryTag.size() + 4;
 constexpr std::size_t kFieldBytes = 25, kSealBytes = 8;
 constexpr std::size_t kMaxLatestBytes = kMaxHeadBytes - kFieldsAt - kFieldBytes - kSealBytes;
 
-// kEraseSplices in storage/postgres/statements.h also has it.
-constexpr std::string_view kRowPrefix = "splice";
+constexpr std::string_view kRowPrefix = kRows;
 // Looking for another row may read one of these.
 constexpr std::size_t kBaseRowBytes = 32U << 10;
 // An activation reads all rows.

@@ -16,6 +16,8 @@ namespace supervisorring::spliced {
 
 // The embedded store keeps values of this size in its cache.
 inline constexpr std::size_t kMaxHeadBytes = 1024;
+// The names of the rows lie between these. storage/postgres/statements.h also has them.
+inline constexpr const char *kRows = "splice", *kRowsEnd = "splicf";
 
 // ---- writing ---------------------------------------------------------------------------------
 

@@ -21,6 +21,7 @@
 #include "cluster/member/server_write.h"
 #include "cluster/member/store_result.h"
 #include "otp/node/process.h"
+#include "storage/interface/backups.h"
 #include "storage/interface/keys.h"
 #include "storage/interface/saved_states.h"
 
@@ -38,8 +39,6 @@ enum class Listed : bool { no, yes };
 
 // It is below the timeouts of the commands that read a state.
 inline constexpr Duration kReadTimeout = std::chrono::seconds(2);
-
-struct BackupRecord;
 
 // What one write changes, all of it or nothing.
 struct Commit {
@@ -108,17 +107,9 @@ class Store {
   virtual void due(ProcessContext&, store::DueTime until, const store::DueRow& after,
                    std::size_t count, DuePage) = 0;
 
-  // ---- for backups. api/data/backup.h has the answers ------------------------------------------
-  enum class Overwrite : bool { no, yes };
-  // `local` is for a member without a quorum, and reads whatever it has.
-  enum class Reads : bool { committed, local };
-  // Answers {ok, Cursor}, from which the pages show one instant, or {wait, Text}, or an error.
-  virtual void open_snapshot(ProcessContext&, Reads, Answer) = 0;
-  virtual void export_page(ProcessContext&, const Term& cursor, Answer) = 0;
-  virtual void reserve_epochs(ProcessContext&, Epoch, Answer) = 0;
-  // Writes them, whoever holds their children. The spec of a child that exists stays.
-  virtual void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) = 0;
-  virtual std::size_t max_records_per_import() const { return SIZE_MAX; }
+  // ---- for backups ------------------------------------------------------------------------------
+  virtual Exports& exports() = 0;
+  virtual Imports& imports() = 0;
 
   // ---- for a store in which states can diverge -------------------------------------------------
   // The holder has merged the states that `lineage` names.

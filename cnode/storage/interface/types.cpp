@@ -1,5 +1,9 @@
 #include "storage/interface/types.h"
 
+// The replacement of SHA256_Init looks the algorithm up at every call.
+#define OPENSSL_SUPPRESS_DEPRECATED
+#include <openssl/sha.h>
+
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -15,6 +19,15 @@ Checksum checksum_of(const Key& key) { return checksum_of(key.part, checksum_of(
 Checksum checksum_of(const SideRow& row) {
   return checksum_of(row.bytes,
                      checksum_of(row.name, Checksum{static_cast<std::uint64_t>(row.due)}));
+}
+
+std::string sha256_of(std::string_view bytes) {
+  std::string digest(kSha256Bytes, '\0');
+  SHA256_CTX context;
+  SHA256_Init(&context);
+  SHA256_Update(&context, bytes.data(), bytes.size());
+  SHA256_Final(reinterpret_cast<unsigned char*>(digest.data()), &context);
+  return digest;
 }
 
 Value Value::of(std::string bytes) {

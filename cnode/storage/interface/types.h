@@ -20,7 +20,7 @@ namespace store {
 
 // A value travels in one message, and 1 MiB delays a heartbeat by 8 ms on a link of 1 Gbit/s.
 inline constexpr std::size_t kMaxValueBytes = 1 << 20;
-// A member that catches up receives all side rows of a state in one message.
+// An activation loads all side rows of a state that are not lazy.
 inline constexpr std::size_t kMaxSideRowBytes = 64 << 20;
 // A state with lazy rows may have this much more, which is the limit on a server's rows.
 inline constexpr std::size_t kMaxLazyRowBytes = 48 << 20;
@@ -35,6 +35,9 @@ struct Key {
 enum class Checksum : std::uint64_t {};
 Checksum checksum_of(std::string_view bytes, Checksum seed = {});
 Checksum checksum_of(const Key&);
+// This digest can stand for a name that users choose.
+inline constexpr std::size_t kSha256Bytes = 32;
+std::string sha256_of(std::string_view bytes);
 
 // A state, with the checksum that its owner has computed.
 struct Value {
@@ -71,6 +74,12 @@ struct RowRange {
 };
 // Selects lazy rows by their names, or by a range.
 using RowQuery = std::variant<std::vector<std::string>, RowRange>;
+
+// Some of many side rows, in the order of their names.
+struct RowsPage {
+  std::vector<SideRow> rows;
+  std::optional<std::string> next = {};  // More may follow from this name.
+};
 
 // An entry of the index by due time. It is only a hint, so claim the key and read the row.
 struct DueRow {

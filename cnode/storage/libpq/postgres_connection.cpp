@@ -120,7 +120,7 @@ class PostgresConnection final : public sql::Connection {
   bool is_unreplicated_ = false;  // Somebody has cancelled a commit's wait for the standby.
   std::unordered_map<const char*, Prepared> prepared_;
   std::deque<Command> commands_;
-  bool in_transaction_ = false, in_snapshot_ = false;
+  bool in_transaction_ = false, in_long_transaction_ = false;
   bool has_begun_ = false;  // with BEGIN, so an error needs a ROLLBACK
   sql::Results results_;
   std::optional<sql::Aborted> aborted_;
@@ -241,7 +241,7 @@ void PostgresConnection::disconnect() {
   prepared_.clear();
   commands_.clear();
   aborted_.reset();
-  in_transaction_ = in_snapshot_ = is_open_ = is_pooled_ = is_unreplicated_ = false;
+  in_transaction_ = in_long_transaction_ = is_open_ = is_pooled_ = is_unreplicated_ = false;
 }
 
 // ---- sending ---------------------------------------------------------------------------------
@@ -250,8 +250,9 @@ void PostgresConnection::disconnect() {
 // only BEGIN can set its isolation level.
 void PostgresConnection::send(const sql::Transaction& transaction) {
   in_transaction_ = true;
-  if (!transaction.empty() && sql::begins_snapshot(transaction.front())) in_snapshot_ = true;
-  has_begun_ = is_pooled_ && !in_snapshot_;
+  if (!transaction.empty() && sql::begins_long_transaction(transaction.front()))
+    in_long_transaction_ = true;
+  has_begun_ = is_pooled_ && !in_long_transaction_;
   results_.assign(transaction.size(), {});
   if (has_begun_ && !send({"begin isolation level read committed"}, kOwnStatement)) return fail();
   for (std::size_t i = 0; i < transaction.size(); ++i)

@@ -1,9 +1,5 @@
 #include "storage/postgres/keys.h"
 
-// Its replacement looks the algorithm up at every call.
-#define OPENSSL_SUPPRESS_DEPRECATED
-#include <openssl/sha.h>
-
 #include <charconv>
 
 #include "otp/term/canonical.h"
@@ -12,13 +8,7 @@
 namespace supervisorring::postgres {
 
 RowKey row_key(const Term& name) {
-  const Bytes encoded = external_form(with_sorted_maps(name));
-  RowKey key{Bytes(SHA256_DIGEST_LENGTH, '\0')};
-  SHA256_CTX context;
-  SHA256_Init(&context);
-  SHA256_Update(&context, encoded.data(), encoded.size());
-  SHA256_Final(reinterpret_cast<unsigned char*>(key.digest.data()), &context);
-  return key;
+  return {store::sha256_of(external_form(with_sorted_maps(name)))};
 }
 
 store::Key record_key(const Term& name, const Term& part) {
@@ -26,7 +16,7 @@ store::Key record_key(const Term& name, const Term& part) {
 }
 
 std::optional<RowKey> notified_key(std::string_view payload) {
-  if (payload.size() != 2 * SHA256_DIGEST_LENGTH) return std::nullopt;
+  if (payload.size() != 2 * store::kSha256Bytes) return std::nullopt;
   RowKey key;
   for (; !payload.empty(); payload.remove_prefix(2)) {
     unsigned char byte = 0;

@@ -21,6 +21,7 @@
 #include "storage/interface/store.h"
 #include "storage/interface/upcalls.h"
 #include "storage/postgres/damaged_rows.h"
+#include "storage/postgres/database_backup.h"
 #include "storage/postgres/database_lists.h"
 #include "storage/postgres/records.h"
 
@@ -40,7 +41,7 @@ class PostgresStore final : public Store {
         holders_(holders),
         session_(session),
         scans_(scans),
-        backup_(backup),
+        backup_(session, scans, backup, std::bind_front(&PostgresStore::refresh, this)),
         lists_(lists) {}
 
   // Takes up the claims of the previous port program.
@@ -77,13 +78,8 @@ class PostgresStore final : public Store {
   void remove_ended(ProcessContext&, const ChildKey&) override;
   void read(ProcessContext&, const ChildKey&, store::WithLazyRows, Answer) override;
   void due(ProcessContext&, store::DueTime, const store::DueRow&, std::size_t, DuePage) override;
-  void open_snapshot(ProcessContext&, Reads, Answer) override;
-  void export_page(ProcessContext&, const Term& cursor, Answer) override;
-  void reserve_epochs(ProcessContext&, Epoch, Answer) override;
-  void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) override;
-  // A transaction holds up the member's saves and the renewal of its lease. One that outlasted the
-  // lease would be aborted and repeated for ever.
-  std::size_t max_records_per_import() const override { return 100; }
+  Exports& exports() override { return backup_; }
+  Imports& imports() override { return backup_; }
   std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
 
  private:
@@ -138,8 +134,6 @@ class PostgresStore final : public Store {
   Holding& holding(ProcessContext&, const Term& name);
   std::optional<Serial> begin_request(ProcessContext&, const ChildKey&, Role, Answer&);
   StoreResult superseded(ProcessContext&, const Term& name, Serial);
-  void import_new_states(ProcessContext&, std::span<const BackupRecord>, Answer);
-  void submit_for_backup(ProcessContext&, postgres::Session&, postgres::Request, Answer);
   std::optional<postgres::ClaimId> last_claim(const Term& name) const;
   void remove(ProcessContext&, const Term& name, std::optional<postgres::ClaimId>, Answer);
   void set_epoch(const Term& name, Holding&, Epoch);
@@ -170,7 +164,7 @@ class PostgresStore final : public Store {
   ChildHolders& holders_;
   postgres::Session& session_;
   postgres::Session& scans_;  // for reads that may be slow
-  postgres::Session& backup_;
+  DatabaseBackup backup_;
   DatabaseLists& lists_;
   std::unordered_map<Term, Holding> holdings_;  // by {Supervisor, Id}
   // The claims that were released since the last tick, and in the period before.

@@ -26,6 +26,14 @@ std::optional<store::Value> verified_state(const store::Key& key, const sql::Row
   return state;
 }
 
+// The row has the bytes, the checksum, the name and the due time.
+std::optional<store::SideRow> verified_side_row(const store::Key& key, const sql::Row& row) {
+  store::SideRow side{std::string(row.bytes(2)), store::DueTime{row.bigint(3)},
+                      std::string(row.bytes(0))};
+  if (row.bytes(1) != sealed(key, store::checksum_of(side))) return std::nullopt;
+  return side;
+}
+
 std::vector<sql::Parameter> takeover_parameters(const std::string& name, Takeover takeover) {
   return {sql::bytea(name), sql::boolean(takeover.is_allowed),
           sql::bigint(takeover.after_server_start.count())};
@@ -95,10 +103,9 @@ Record read_result(const store::Key& key, Replies replies) {
   Record record;
   for (const sql::Row& row : replies[0]) {
     if (!row.is_null(2)) {
-      store::SideRow side{std::string(row.bytes(2)), store::DueTime{row.bigint(3)},
-                          std::string(row.bytes(0))};
-      if (row.bytes(1) != sealed(key, store::checksum_of(side))) return {Status::damaged};
-      record.side_rows.push_back(std::move(side));
+      std::optional<store::SideRow> side = verified_side_row(key, row);
+      if (!side) return {Status::damaged};
+      record.side_rows.push_back(*std::move(side));
     } else if (!row.is_null(0)) {
       record.state = verified_state(key, row);
       if (!record.state) return {Status::damaged};
@@ -111,10 +118,10 @@ Record read_result(const store::Key& key, Replies replies) {
   return record;
 }
 
-sql::Transaction scan(const store::Key& after, PageLimits limits) {
+sql::Transaction scan(const store::Key& after, PageLimits limits, PageLimits of_state) {
   return {{kExportStates,
            {sql::bytea(after.name), sql::bytea(after.part), sql::bigint(limits.rows),
-            sql::bigint(limits.bytes)}}};
+            sql::bigint(limits.bytes), sql::bigint(of_state.rows), sql::bigint(of_state.bytes)}}};
 }
 
 std::vector<Scanned> scan_result(Replies replies) {
@@ -122,7 +129,8 @@ std::vector<Scanned> scan_result(Replies replies) {
   for (const sql::Row& row : replies[0]) {
     const store::Key key{std::string(row.bytes(2)), std::string(row.bytes(3))};
     if (row.is_null(5)) {
-      page.push_back({key, std::string(row.bytes(4)), verified_state(key, row)});
+      page.push_back(
+          {key, std::string(row.bytes(4)), verified_state(key, row), {}, !row.is_null(6)});
       continue;
     }
     store::SideRow side{std::string(row.bytes(5)), store::DueTime{row.bigint(6)},
@@ -132,6 +140,23 @@ std::vector<Scanned> scan_result(Replies replies) {
   }
   for (Scanned& each : page)
     if (each.state && !spliced::make_whole(*each.state, each.side_rows)) each.state.reset();
+  return page;
+}
+
+sql::Transaction scan_rows(const store::Key& key, const std::string& from, PageLimits limits) {
+  return {{kExportRows,
+           {sql::bytea(key.name), sql::bytea(key.part), sql::bytea(from), sql::bigint(limits.rows),
+            sql::bigint(limits.bytes)}}};
+}
+
+std::optional<store::RowsPage> scan_rows_result(const store::Key& key, Replies replies) {
+  store::RowsPage page;
+  for (const sql::Row& row : replies[0]) {
+    std::optional<store::SideRow> side = verified_side_row(key, row);
+    if (!side) return std::nullopt;
+    page.next = side->name + '\0';
+    if (!spliced::is_own_row(*side)) page.rows.push_back(*std::move(side));
+  }
   return page;
 }
 
@@ -253,10 +278,12 @@ sql::Transaction import_state(const store::Key& key, std::string label, const st
        {sql::bytea(key.name), sql::bytea(key.part), sql::bytea(*state.bytes),
         sql::bytea(sealed(key, state.checksum)), sql::boolean(overwrite == Overwrite::yes)}},
       key, take_rows()));
-  while (!rows.empty())
-    statements.push_back(with_columns(
-        {kImportMoreRows, {sql::bytea(key.name), sql::bytea(key.part)}}, key, take_rows()));
+  while (!rows.empty()) statements.push_back(import_more_rows(key, take_rows()));
   return statements;
+}
+
+sql::Statement import_more_rows(const store::Key& key, std::span<const store::SideRow> rows) {
+  return with_columns({kImportMoreRows, {sql::bytea(key.name), sql::bytea(key.part)}}, key, rows);
 }
 
 sql::Transaction import_new_states(std::span<const NewState> states) {

@@ -42,10 +42,17 @@ struct Scanned {
   std::string label;
   std::optional<store::Value> state;  // nullopt: it or a side row is damaged
   std::vector<store::SideRow> side_rows = {};
+  bool is_large = false;  // Its side rows are left out, and it is the last of its page.
 };
-// Pages through the states in the order of their keys. An empty page is the last.
-sql::Transaction scan(const store::Key& after, PageLimits);
+// Pages through the states in the order of their keys. An empty page is the last. A state is large
+// if its side rows reach `of_state`, and a limit of no rows leaves all of them out.
+sql::Transaction scan(const store::Key& after, PageLimits,
+                      PageLimits of_state = {INT64_MAX, INT64_MAX});
 std::vector<Scanned> scan_result(Replies);
+// Pages through the side rows of a large state, without its splices.
+sql::Transaction scan_rows(const store::Key&, const std::string& from, PageLimits);
+// Returns nullopt if one is damaged.
+std::optional<store::RowsPage> scan_rows_result(const store::Key&, Replies);
 
 struct Due {
   store::DueRow row;
@@ -125,6 +132,8 @@ inline bool is_removed(Replies replies) { return replies[0].empty(); }
 enum class Overwrite : bool { no, yes };
 sql::Transaction import_state(const store::Key&, std::string label, const store::Value&, Overwrite,
                               std::span<const store::SideRow> = {});
+// It adds nothing unless import_state() has written in the same transaction.
+sql::Statement import_more_rows(const store::Key&, std::span<const store::SideRow>);
 sql::Transaction erase_state(const store::Key&, std::string label);
 sql::Transaction import_spec(const std::string& name, std::string label, std::string spec,
                              Overwrite);

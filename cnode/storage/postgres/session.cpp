@@ -63,10 +63,11 @@ void Session::submit(ProcessContext& context, Request request) {
   else send(context.time().now);
 }
 
-bool Session::begin_snapshot(Instant now) {
+bool Session::begin_long_transaction(Access access, Instant now) {
   if (!requests_.is_empty()) return false;
   if (phase_ == Phase::idle && (is_spent_ || now - committed_ >= kScansStayOpen)) close();
   is_spent_ = false;
+  if (phase_ == Phase::closed) access_ = access;
   return phase_ == Phase::closed;
 }
 
@@ -79,9 +80,10 @@ void Session::tick(ProcessContext& context) {
   watch_progress(context);
   requests_.tick(context);
   const bool is_needed = is_member() ? !node_.empty() : !requests_.is_empty();
+  // An import that nobody continues has a lock on its child.
+  const bool has_snapshot = options_.purpose == Purpose::backup && access_ == Access::reads;
   const bool is_unused =
-      is_spent_ || now - committed_ >=
-                       (options_.purpose == Purpose::backup ? kSnapshotStaysOpen : kScansStayOpen);
+      is_spent_ || now - committed_ >= (has_snapshot ? kSnapshotStaysOpen : kScansStayOpen);
   if (phase_ == Phase::closed && is_needed) open();
   else if (phase_ == Phase::idle && !is_needed && is_unused) close();
   else send(now);
@@ -116,7 +118,7 @@ sql::Transaction Session::begin(Phase phase) const {
 
 void Session::execute(Phase phase, sql::Transaction transaction) {
   for (sql::Statement& each : transaction)
-    if (!sql::begins_snapshot(each))
+    if (!sql::begins_long_transaction(each))
       each.parameters.insert(each.parameters.begin(),
                              sql::bigint(static_cast<std::int64_t>(member_)));
   phase_ = phase;
@@ -305,7 +307,9 @@ void Session::connected(const sql::Opened& opened) {
   sql::Transaction transaction{configuration(Phase::finding),
                                {kFindTables, {sql::text(options_.schema)}}};
   if (options_.purpose == Purpose::backup)
-    transaction.insert(transaction.begin(), {{sql::kBeginSnapshot}, {kLimitSnapshot}});
+    transaction.insert(
+        transaction.begin(),
+        {{access_ == Access::reads ? sql::kBeginSnapshot : sql::kBeginParts}, {kLimitSnapshot}});
   execute(Phase::finding, std::move(transaction));
 }
 

@@ -34,12 +34,12 @@ inline MemberId draw_member_id(ProcessContext& context) {
   return MemberId{static_cast<std::int64_t>(context.random() >> 2)};
 }
 
-// All but the first have no lease, and are open only while they are used. They only read, except
-// that `scans` also imports large records.
+// All but the first have no lease, and are open only while they are used. They write only to
+// import large records.
 enum class Purpose : std::uint8_t {
   member,
   scans,
-  backup,  // Each of its connections reads one snapshot.
+  backup,  // Each of its connections reads one snapshot, or imports one state in pieces.
 };
 
 class Session {
@@ -78,10 +78,11 @@ class Session {
   void forget_callers() { requests_.clear(); }
   // The next transaction fetches what others have announced so far.
   void poll_soon() { must_poll_ = true; }
-  // For the purpose `backup`. The next request gets a new snapshot, unless this returns false
-  // because the last one is still being read.
-  bool begin_snapshot(Instant now);
-  void end_snapshot() { is_spent_ = true; }
+  // For the purpose `backup`. The next request begins a transaction that the following ones
+  // continue, unless this returns false because the last one is still in use.
+  enum class Access : bool { reads, writes };
+  bool begin_long_transaction(Access, Instant now);
+  void end_long_transaction() { is_spent_ = true; }
 
   const std::optional<Outage>& outage() const { return outage_; }
   // Tells whether requests keep failing or waiting although the server is available.
@@ -150,6 +151,7 @@ class Session {
   MemberId member_{};
   std::string node_, identity_;
   Phase phase_ = Phase::closed;
+  Access access_ = Access::reads;
   RequestQueue requests_;
   std::optional<Outage> outage_, stall_;
   Streak setbacks_;

@@ -41,8 +41,12 @@ using Transaction = std::vector<Statement>;
 // After this statement, which takes no parameters, all transactions of the connection read one
 // snapshot. Once one of them has failed, all do.
 inline constexpr const char* kBeginSnapshot = "begin isolation level repeatable read, read only";
-inline bool begins_snapshot(const Statement& statement) {
-  return std::string_view(statement.text) == kBeginSnapshot;
+// After this one, they are parts of one transaction, which takes effect with kCommitParts.
+inline constexpr const char *kBeginParts = "begin isolation level read committed, read write",
+                            *kCommitParts = "commit";
+inline bool begins_long_transaction(const Statement& statement) {
+  const std::string_view text = statement.text;
+  return text == kBeginSnapshot || text == kBeginParts;
 }
 
 // A missing column reads as NULL, and NULL as false, 0 or no bytes.

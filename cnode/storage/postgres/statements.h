@@ -241,21 +241,41 @@ inline constexpr const char* kCountRecords = R"(
          + (select count(*) from children where spec is not null)
   from pg_class where oid = 'states'::regclass)";
 
-// These return what follows the key $2 and the part $3: at most $4 rows, of about $5 bytes.
-// The side rows of a state follow it, and come from the same snapshot.
+// Returns the states that follow the key $2 and the part $3: at most $4, of about $5 bytes. Each
+// is followed by its side rows, of which it looks at $6. A state with that many, or with over $7
+// bytes of them, ends the page. Its last column is not NULL, and only its splices follow.
 inline constexpr const char* kExportStates = R"(
-  with page as materialized (
-    select * from (
-      select *, sum(size) over (order by key, part) - size as before from (
-        select *, length(state) + (select coalesce(sum(length(bytes)), 0) from side_rows r
-                                   where r.key = s.key and r.part = s.part) as size
-        from states s where (key, part) > ($2, $3) order by key, part limit $4) sized) summed
-    where before < $5)
-  select state, checksum, key, part, (select name from children c where c.key = page.key),
-         null::bytea, null::bigint from page
+  with recursive page (key, part, states, bytes, rows, is_large) as (
+    select $2, $3, 0, 0::bigint, 0::bigint, false
+    union all
+    select s.key, s.part, states + 1, p.bytes + s.bytes + r.bytes, p.rows + r.rows,
+           r.rows = $6 and $6 > 0 or r.bytes > $7
+    from page p,
+      lateral (select key, part, length(state) as bytes from states
+               where (key, part) > (p.key, p.part) order by key, part limit 1) s,
+      lateral (select count(*) as rows, coalesce(sum(length(bytes)), 0) as bytes from (
+        select bytes from side_rows where key = s.key and part = s.part order by name limit $6) x) r
+    where states < $4 and p.rows < $4 and p.bytes < $5 and not is_large)
+  select state, checksum, key, part, (select name from children c where c.key = p.key),
+         null::bytea, case when is_large then 0::bigint end
+  from page p, lateral (
+    select state, checksum from states where key = p.key and part = p.part offset 0) s
+  where states > 0
   union all
-  select bytes, r.checksum, key, part, null, name, due from page join side_rows r using (key, part)
+  select r.bytes, checksum, key, part, null, name, due from page p, lateral (
+    select bytes, checksum, name, due from side_rows where key = p.key and part = p.part
+      and name >= case when is_large then 'splice'::bytea else '' end
+      and (name < 'splicf' or not is_large) offset 0) r
+  where states > 0 and $6 > 0
   order by 3, 4, 6 nulls first)";
+// Returns the side rows of the part $3 from the name $4: at most $5, of about $6 bytes.
+inline constexpr const char* kExportRows = R"(
+  select bytes, checksum, name, due from (
+    select *, sum(length(bytes)) over (order by name) - length(bytes) as before from (
+      select * from side_rows where key = $2 and part = $3 and name >= $4
+      order by name limit $5) first) summed
+  where before < $6 order by name)";
+// Returns the specs that follow the key $2: at most $4, of about $5 bytes.
 inline constexpr const char* kExportSpecs = R"(
   select key, name, spec from (
     select *, sum(length(spec)) over (order by key) - length(spec) as before
@@ -268,6 +288,8 @@ inline constexpr const char* kLastEpoch =
 
 // A restore needs many rows at once, so it has to wait longer than the members that write them.
 inline constexpr const char* kOutwaitWriters = "select set_config('lock_timeout', '500ms', true)";
+// An import in pieces is not repeated, and holds up no other request while it waits.
+inline constexpr const char* kOutwaitLongWriters = "select set_config('lock_timeout', '8s', true)";
 
 // The lock on the table keeps out kNextEpoch, so that the sequence cannot be set back.
 inline constexpr const char* kLockEpochs =

@@ -17,7 +17,8 @@ namespace {
 
 using sqlite::Query;
 
-constexpr int kStateFileVersion = 4;
+// A file has version 5 only once it has an alias, so that release 0.7 can open all others.
+constexpr int kStateFileVersion = 4, kVersionWithAliases = 5;
 
 // The text of each definition is part of the format, since check_tables() compares it.
 constexpr const char* kStateTables =
@@ -174,6 +175,7 @@ StateFile::StateFile(const std::string& directory, store::CopyState if_new,
   }
   writer_ = std::make_unique<StateWriter>(*file_, journal_, header());
   if (!store::decode_header(header())) file_->fail_as_corrupt("its journal has a wrong header");
+  writer_->replace_long_keys(busy);
   if (was_killed) writer_->request_purge();
   if (is_new) writer_->begin_log();
   sqlite::leave_alone_on_close(file_->get(), false);
@@ -188,7 +190,7 @@ void StateFile::connect(store::CopyState if_new) {
   sqlite::leave_alone_on_close(file_->get(), true);
   choose_layout(*file_);
   const int found =
-      sqlite::open_for_writing(*file_, "the store of checkpoints " + path_, kStateFileVersion);
+      sqlite::open_for_writing(*file_, "the store of checkpoints " + path_, kVersionWithAliases);
   if (found < kStateFileVersion) upgrade_state_file(*file_, found, if_new);
   check_tables(*file_);
   reader_.emplace(path_, SQLITE_OPEN_READONLY, about_states(path_, "cannot be read"));

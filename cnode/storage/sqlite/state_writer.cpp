@@ -1,6 +1,7 @@
 #include "storage/sqlite/state_writer.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "storage/embedded/rows.h"
@@ -37,6 +38,11 @@ std::size_t deletions_in(const store::Transaction& transaction) {
       std::ranges::count_if(transaction.rows, [](const store::Row& row) {
         return row.body->empty() && store::from_row(row).versions.empty();
       }));
+}
+
+// The rows of a deleted state may go some transactions after its record.
+bool ends_loose_branch(const store::StoredSideRow& row) {
+  return row.sealed.empty() && row.id.key == store::markers().key;
 }
 
 }  // namespace
@@ -82,6 +88,44 @@ void StateWriter::begin_log() {
   thread_.post([this] { sqlite::execute(file_.get(), "PRAGMA application_id = 0"); });
 }
 
+// ---- aliases ---------------------------------------------------------------------------------
+
+void StateWriter::raise_version_for(const store::Transaction& transaction) {
+  constexpr std::size_t kWithAliases = 5;
+  const auto has_alias = [](const store::StoredSideRow& row) { return is_alias(row.id.key); };
+  if (std::ranges::any_of(transaction.side_rows, has_alias) &&
+      sqlite::number_of(file_, "PRAGMA user_version") < kWithAliases)
+    file_.execute("PRAGMA user_version = 5");
+}
+
+void StateWriter::replace_long_keys(const std::function<void()>& busy) {
+  constexpr int kStepsPerCall = 2'000;
+  const sqlite::Progress progress(file_, kStepsPerCall, busy);
+  std::set<store::Key> keys;
+  for (const auto& [id, row] : index_.content().side_rows)
+    if (store::needs_alias(id.key)) keys.insert(id.key);
+  for (Query found(file_,
+                   "SELECT name, part FROM records r WHERE length(name) + length(part) > ? AND "
+                   "EXISTS (SELECT 1 FROM side_rows s WHERE s.name = r.name AND s.part = r.part)",
+                   store::kMaxRepeatedKey);
+       found.next();)
+    keys.insert({found.bytes(0), found.bytes(1)});
+  if (keys.empty()) return;
+
+  store::Transaction aliases{.header = end_.header};
+  for (const store::Key& key : keys) aliases.side_rows.push_back(store::alias_row(key));
+  const auto error = update_tables(aliases, [&] {
+    for (const store::Key& key : keys) {
+      const store::Key alias = store::key_of_side_rows(key);
+      Query(file_, "UPDATE side_rows SET name = ?, part = ? WHERE name = ? AND part = ?",
+            alias.name, alias.part, key.name, key.part)
+          .next();
+    }
+  });
+  if (error) throw store::DiskError(*error);
+  request_purge();
+}
+
 // ---- transactions ----------------------------------------------------------------------------
 
 void StateWriter::write(store::Transaction transaction) {
@@ -93,12 +137,16 @@ void StateWriter::write(store::Transaction transaction) {
 
 std::optional<store::DiskError> StateWriter::commit(store::Transaction transaction) {
   const std::size_t deletions = deletions_in(transaction);
-  needs_purge_ = needs_purge_ || deletions > 0;
+  needs_purge_ = needs_purge_ || deletions > 0 ||
+                 std::ranges::any_of(transaction.side_rows, ends_loose_branch);
   deletions_ += deletions;
   if (!suits_journal(transaction)) return update_tables(transaction);
   Journal::End end;
-  if (auto error = sqlite::transact(file_, [&] { end = journal_.append(end_, transaction); }))
-    return error;
+  auto error = sqlite::transact(file_, [&] {
+    raise_version_for(transaction);
+    end = journal_.append(end_, transaction);
+  });
+  if (error) return error;
   end_ = std::move(end);
   index_.add(std::move(transaction));
   return std::nullopt;
@@ -134,6 +182,7 @@ std::optional<store::DiskError> StateWriter::update_tables(const store::Transact
 }
 
 void StateWriter::write_to_tables(const store::Transaction& transaction) {
+  raise_version_for(transaction);
   for (const store::Row& row : transaction.rows) put(row);
   for (const store::StoredSideRow& row : transaction.side_rows) put(row);
   // While its size stays the same, SQLite writes only those of its pages that change.

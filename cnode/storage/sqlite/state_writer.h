@@ -30,6 +30,9 @@ class StateWriter {
 
   // For a migration, after which a new writer is needed. REQUIRES: the journal is empty.
   void write_to_tables(const store::Transaction&);
+  // Migrates the side rows of version 4 that need an alias, in one transaction. Call it before
+  // start(). Throws store::DiskError.
+  void replace_long_keys(const std::function<void()>& busy);
   // The files may have deleted states from before this start. Call it before start().
   void request_purge() { needs_purge_ = true; }
   // The first commit to a log takes two more syncs. This has an empty one take them, while a new
@@ -50,6 +53,7 @@ class StateWriter {
                                                 const std::function<void()>& also = {});
   void put(const store::Row&);
   void put(const store::StoredSideRow&);
+  void raise_version_for(const store::Transaction&);
   std::string padding(std::size_t bytes) const;
 
   void schedule_upkeep();

@@ -9,7 +9,15 @@ namespace {
 
 class RandomRun : public Replicas {
  public:
-  explicit RandomRun(std::uint64_t seed) : random_(seed) {
+  enum class RowCount : bool { few, many };
+  explicit RandomRun(std::uint64_t seed, RowCount rows = RowCount::few)
+      : random_(seed), rows_(rows) {
+    if (rows == RowCount::many) {
+      limits.page_rows = 1 + below(6);
+      limits.few_row_bytes = below(40);
+      limits.edit_log_bytes = below(40'000);
+      if (below(4) == 0) nodes["d"].protocol = Protocol::whole_rows;
+    }
     limits.page_records = 2 + below(6);
     limits.ticks_per_age = below(2) == 0 ? 1 : 1'000;
     limits.window_bytes = limits.outbox_bytes = limits.inbox_bytes = 1'000 + below(9'000);
@@ -46,21 +54,54 @@ class RandomRun : public Replicas {
     }
   }
 
+  void check_garbage() {
+    std::size_t rows = 0;
+    for (const auto& [dot, written] : alive_) rows += std::ranges::count(written.second, '[');
+    const auto is_clean = [&](const Member& name) {
+      return nodes[name].disk.side_rows().size() == rows;
+    };
+    for (int left = 150; left > 0 && !std::ranges::all_of(names_, is_clean); --left)
+      advance(seconds(1));
+    for (const Member& name : names_) ASSERT_EQ(nodes[name].disk.side_rows().size(), rows) << name;
+  }
+
  private:
   std::size_t below(std::size_t bound) { return random_() % bound; }
 
   void write(const Member& by) {
     if (at(by).header().copy_state == CopyState::partial) return;
-    const std::string key = std::to_string(below(25));
+    const std::string key = std::to_string(below(rows_ == RowCount::many ? 5 : 25));
+    const HeldRowsPtr draft = rows_ == RowCount::many && below(20) == 0 ? offer(by, key) : nullptr;
+    if (at(by).header().copy_state == CopyState::partial) return;
     const RecordPtr old = at(by).find({key, ""});
     for (const Version& version : old->versions) alive_.erase(version.dot);
     const Dot dot = at(by).next_dot();
     all_.raise(dot);
-    if (below(4) == 0) return erase(by, key);
+    if (below(rows_ == RowCount::many ? 20 : 4) == 0) return erase(by, key);
+    const SideRowEdits edits = some_edits(by);
+    const auto value = below(8) == 0 ? std::string(1'100, 'x') : std::to_string(below(9'999));
+    if (draft) put_draft(by, draft, value);
+    else put(by, key, value, edits);
+    alive_[dot] = {key, get(by, key)};
+  }
+
+  SideRowEdits some_edits(const Member& by) {
     SideRowEdits edits;
     if (below(3) == 0) edits = {{std::to_string(below(3))}, {{std::to_string(below(3)), {}, by}}};
-    put(by, key, below(8) == 0 ? std::string(1'100, 'x') : std::to_string(below(9'999)), edits);
-    alive_[dot] = {key, get(by, key)};
+    if (rows_ == RowCount::few) return edits;
+    if (below(3) == 0) edits.erase.push_back(std::to_string(below(30)));
+    for (std::size_t left = below(4); left > 0; --left)
+      edits.put.push_back({std::to_string(below(30)), {}, std::to_string(below(3))});
+    return edits;
+  }
+
+  HeldRowsPtr offer(const Member& by, const std::string& key) {
+    HeldRowsPtr draft = at(by).begin_draft({key, ""});
+    for (std::size_t name = 10; name < 30; name += 1 + below(3))
+      EXPECT_FALSE(at(by).append(*draft, {{std::to_string(name), {}, "1"}}));
+    at(by).offer(draft, now);
+    advance(kTurn * below(40));
+    return draft;
   }
 
   // No write is lost: the member's own are on its disk, or all that it has is on another one.
@@ -75,6 +116,7 @@ class RandomRun : public Replicas {
 
   const std::vector<Member> names_{"a", "b", "c", "d"};
   std::mt19937_64 random_;
+  const RowCount rows_;
   std::map<Dot, std::pair<std::string, std::string>> alive_;
   Clock all_;
 };
@@ -86,6 +128,17 @@ TEST(RandomReplicas, EndWithExactlyTheVersionsThatNobodyReplaced) {
     RandomRun run(seed);
     for (int step = 0; step < 500; ++step) run.act();
     run.check();
+  }
+}
+
+TEST(RandomReplicas, DoSoWithPagesOfAFewRowsAndKeepNoOtherRow) {
+  const char* const seeds = std::getenv("STORE_SEEDS");
+  for (std::uint64_t seed = 1; seed <= (seeds ? std::stoul(seeds) : 60); ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    RandomRun run(seed, RandomRun::RowCount::many);
+    for (int step = 0; step < 500; ++step) run.act();
+    run.check();
+    run.check_garbage();
   }
 }
 

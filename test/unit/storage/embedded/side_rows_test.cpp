@@ -72,7 +72,7 @@ TEST_F(SideRowsOfAState, AreLoadedWithoutTheLazyOnes) {
   advance(milliseconds(200));
   put("a", "k", "2", {{}, {{"k2", {}, "unwritten"}}});
 
-  const Record loaded = at("a").load(*at("a").find({"k", ""}), WithLazyRows::no);
+  const Record loaded = at("a").load(*at("a").find({"k", ""}), Loads::eager_rows);
   ASSERT_FALSE(loaded.is_damaged());
   EXPECT_EQ(*loaded.versions.at(0).side_rows.all,
             (std::vector<SideRow>{{"i", {}, "x"}, {"l", {}, "y"}}));

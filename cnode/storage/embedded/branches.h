@@ -1,0 +1,116 @@
+// Branches: the side rows of a Table's versions, and the two means of handling many in pages.
+//
+// A *hold* reads a version's rows as they were, while writes go on. A row that changes meanwhile is
+// first copied to a loose branch. A *draft* is a loose branch that is filled page by page, and that
+// a version then takes over in one step.
+//
+// Invariants:
+//   - A branch belongs to at most one version, and a new one never gets the name of an old one.
+//   - No row of a held branch is lost, even if its version is deleted.
+//
+// Reads throw DiskError. replace() changes nothing if it throws, and edit() does not throw.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "storage/embedded/loose_branches.h"
+
+namespace supervisorring::store {
+
+// A hold or a draft, which lasts as long as anybody has it. Only Branches changes it.
+struct HeldRows {
+  Key key;
+  Branch branch;
+  SideRows sum;
+  std::optional<Branch> originals = {};  // of the rows that have changed
+  bool lacks_original = false;           // It could not be read.
+  bool is_deleted = false;               // No version continues the branch any more.
+
+  // The rows before this name have been read in their order, or appended to a draft.
+  std::string next = {};
+  SideRows read_so_far = {};
+};
+
+// Which side rows come with a version that is loaded.
+enum class Loads : std::uint8_t {
+  eager_rows,  // all but the lazy ones, so the digest cannot show that one is missing
+  few_rows,    // all, or a hold if they exceed Limits::few_row_bytes
+  one_page,    // all, or a hold if they exceed a page
+  all_rows,
+};
+
+class Branches {
+ public:
+  Branches(SideTable& rows, const Limits& limits)
+      : rows_(rows), limits_(limits), loose_(rows, limits) {}
+
+  // ---- the current rows. A damaged one is an error, and marks its branch -----------------------
+  std::optional<SideRow> find(const Branch&, const std::string& name);
+  std::vector<SideRow> read(const Branch&, const RowRange&);
+  SideRows after_edits(const Key&, SideRows, const SideRowEdits&);
+
+  // ---- the same without that error -------------------------------------------------------------
+  // It marks a damaged version.
+  void load(const Key&, Version&, Loads);
+  // Returns the edits that give these rows their values, unless they are damaged or too large.
+  std::optional<SideRowEdits> edits_to(const Branch&, const std::set<std::string>& names);
+  RowsPage read_intact(const Branch&, const RowsWanted&);
+  bool is_damaged(const SideRows& rows) const {
+    return damaged_.contains(branch_name(rows.branch));
+  }
+  // Returns the key of the record whose rows are stored under this one, if there still is one.
+  std::optional<Key> owner_of(const Key& stored);
+
+  // ---- writing ---------------------------------------------------------------------------------
+  Dot new_branch() { return {Writer::none, static_cast<Sequence>(rows_.advance())}; }
+  // Stores the rows that come with the versions, and drops the branches that none continues.
+  void replace(const Record& old, Record&);
+  // REQUIRES: it directly follows the replace() that has brought the version with these edits.
+  void edit(const Branch&, const SideRowEdits&);
+
+  // ---- holds and drafts ------------------------------------------------------------------------
+  HeldRowsPtr hold(const Key&, const SideRows&);
+  // If the pages are read in their order, the last one is an error where a row was missing.
+  RowsPage read(HeldRows&, const RowsWanted&);
+  HeldRowsPtr begin_draft(const Key&);
+  // The names have to ascend. REQUIRES: no version has taken the draft.
+  void append(HeldRows& draft, const std::vector<SideRow>&);
+  // Returns the number of appended pages that wait for the disk.
+  std::size_t unwritten_pages() const;
+  // Throws unless it is of this table, which may have been replaced since.
+  void check_own(const HeldRows&) const;
+
+  // ---- housekeeping ----------------------------------------------------------------------------
+  // Call it in each step. Returns true if it has erased a page of loose rows.
+  bool collect(const std::function<RecordPtr(const Key&)>& record_of);
+  bool has_garbage() const { return loose_.has_work(); }
+  // Finds the holds and drafts that have ended.
+  void tick();
+
+ private:
+  std::vector<HeldRowsPtr> holds_of(const Branch&) const;
+  SideRow opened(const StoredSideRow&);
+  [[noreturn]] void fail_as_damaged(const std::string& branch);
+  std::vector<Branch> dropped_by(const Record& old, const Record&);
+  void drop(const Branch&);
+  void place(const Key&, SideRows&);
+  void keep_original(const HeldRowsPtr&, const std::string& name);
+  void restore_originals(const HeldRows&, RowsWanted, SideTable::Slice&);
+
+  SideTable& rows_;
+  const Limits limits_;
+  LooseBranches loose_;
+  // These are by the names of branches. A hold also stands under that of its originals.
+  std::multimap<std::string, std::weak_ptr<HeldRows>> holds_;
+  std::set<std::string> damaged_;
+  std::deque<Position> appended_;
+  bool has_collection_failed_ = false;
+};
+
+}  // namespace supervisorring::store

@@ -1,0 +1,170 @@
+#include "storage/postgres/database_backup.h"
+
+#include <algorithm>
+
+#include "storage/interface/backup_record.h"
+#include "storage/postgres/export_cursor.h"
+#include "storage/postgres/statements.h"
+#include "supervisorring/external_format.h"
+
+namespace supervisorring {
+
+using postgres::ExportCursor;
+using postgres::Outcome;
+
+void DatabaseBackup::submit(ProcessContext& context, postgres::Session& session,
+                            postgres::Request request, Answer then) {
+  if (const auto& outage = session_.outage())
+    return then(context, StoreResult::permanent("PostgreSQL is not available: " + outage->why));
+  if (!request.timeout) request.timeout = 4 * postgres::kWriteTimeout;
+  request.answer = std::move(then);
+  request.subject = "backup";
+  request.is_repeatable = false;  // A late import would overwrite what was saved since.
+  session.submit(context, std::move(request));
+}
+
+bool DatabaseBackup::take_connection(ProcessContext& context, postgres::Session::Access access,
+                                     const Answer& then) {
+  const bool is_free = backup_.begin_long_transaction(access, context.time().now);
+  if (is_free) open_import_.reset();
+  else then(context, StoreResult(tuple(atom("wait"), binary("another backup uses this node"))));
+  return is_free;
+}
+
+// ---- exporting -------------------------------------------------------------------------------
+
+void DatabaseBackup::open(ProcessContext& context, const std::optional<ChildKey>& only,
+                          Answer then) {
+  if (!take_connection(context, postgres::Session::Access::reads, then)) return;
+  postgres::Request request{{{postgres::kLastEpoch}}};
+  if (!only) request.statements.push_back({postgres::kCountRecords});
+
+  request.conclude = [only](ProcessContext&, const Outcome& outcome) {
+    const Bytes snapshot(outcome.row(0)->bytes(1));
+    const ExportCursor first =
+        only ? ExportCursor::of_state(snapshot, postgres::record_key(key_term(*only, {}), {}))
+             : ExportCursor::of_store(snapshot, outcome.row(1)->bigint(0));
+    return StoreResult::ok(first.term());
+  };
+  submit(context, backup_, std::move(request), std::move(then));
+}
+
+void DatabaseBackup::export_page(ProcessContext& context, const Term& position, Answer then) {
+  const auto cursor = ExportCursor::from(position);
+  if (!cursor) return then(context, StoreResult::permanent("no cursor: " + to_text(position, 100)));
+
+  const auto conclude = [this, next = *cursor](ProcessContext&, const Outcome& outcome) mutable {
+    StoreResult page = next.advance(outcome);
+    if ((!page || next.is_done()) && next.is_of_snapshot(outcome)) backup_.end_long_transaction();
+    return page;
+  };
+  submit(context, cursor->has_snapshot() ? backup_ : scans_, {cursor->next_page(), conclude},
+         std::move(then));
+}
+
+// ---- importing -------------------------------------------------------------------------------
+
+void DatabaseBackup::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
+  const sql::Parameter above = sql::bigint(static_cast<std::int64_t>(epoch));
+  submit(
+      context, session_,
+      {{{postgres::kOutwaitWriters}, {postgres::kLockEpochs}, {postgres::kReserveEpochs, {above}}}},
+      std::move(then));
+}
+
+void DatabaseBackup::import(ProcessContext& context, std::span<const BackupRecord> records,
+                            Overwrite overwrite, Answer then) {
+  const auto is_bare_state = [](const BackupRecord& record) {
+    return record.kind == BackupRecord::Kind::state && record.side_rows.empty();
+  };
+  if (overwrite == Overwrite::no && std::ranges::all_of(records, is_bare_state))
+    return import_new_states(context, records, std::move(then));
+
+  postgres::Request request;
+  request.statements.push_back({postgres::kOutwaitWriters});
+  std::vector<std::size_t> ends;  // of each record's statements
+  std::vector<postgres::RowKey> keys;
+  for (const BackupRecord& record : records) {
+    const Term name = key_term(record.child, Term());
+    const store::Key key = postgres::record_key(name, record.part);
+    keys.push_back({key.name});
+    const postgres::Overwrite mode{overwrite == Overwrite::yes};
+    sql::Transaction statements =
+        record.kind == BackupRecord::Kind::state
+            ? postgres::import_state(key, external_form(name), record.value, mode, record.side_rows)
+        : record.kind == BackupRecord::Kind::no_state
+            ? postgres::erase_state(key, external_form(name))
+            : postgres::import_spec(key.name, external_form(name), *record.value.bytes, mode);
+    for (sql::Statement& each : statements) request.statements.push_back(std::move(each));
+    ends.push_back(request.statements.size());
+  }
+  request.conclude = [this, keys, ends](ProcessContext& in, const Outcome& outcome) {
+    refresh_(in, keys);
+    std::size_t skipped = 0;
+    for (const std::size_t end : ends)
+      if (!postgres::is_imported(outcome.results.first(end))) ++skipped;
+    return StoreResult::ok(Term::unsigned_integer(skipped));
+  };
+
+  // On the member's own connection, a long transaction would delay its saves and cost its lease.
+  const bool is_long = std::ranges::any_of(records, is_large);
+  if (is_long) request.timeout = kLargeImportTimeout;
+  submit(context, is_long ? scans_ : session_, std::move(request), std::move(then));
+}
+
+void DatabaseBackup::import_new_states(ProcessContext& context,
+                                       std::span<const BackupRecord> records, Answer then) {
+  std::vector<postgres::NewState> states;
+  for (const BackupRecord& record : records) {
+    const Term name = key_term(record.child, Term());
+    states.push_back({postgres::record_key(name, record.part), external_form(name), record.value});
+  }
+
+  postgres::Request request{postgres::import_new_states(states)};
+  request.statements.insert(request.statements.begin(), {postgres::kOutwaitWriters});
+  request.conclude = [this, count = states.size()](ProcessContext& in, const Outcome& outcome) {
+    const auto [written, fenced] = postgres::import_new_states_result(outcome.results);
+    std::vector<postgres::RowKey> keys;
+    for (const std::string& digest : fenced) keys.push_back({digest});
+    refresh_(in, keys);
+    return StoreResult::ok(Term::unsigned_integer(count - written));
+  };
+  submit(context, session_, std::move(request), std::move(then));
+}
+
+void DatabaseBackup::begin_import(ProcessContext& context, ImportId id, const BackupRecord& state,
+                                  Overwrite overwrite, Answer then) {
+  if (!take_connection(context, postgres::Session::Access::writes, then)) return;
+  const Term name = key_term(state.child, Term());
+  const OpenImport job{id, postgres::record_key(name, state.part)};
+
+  postgres::Request request{postgres::import_state(
+      job.key, external_form(name), state.value, postgres::Overwrite{overwrite == Overwrite::yes})};
+  request.statements.insert(request.statements.begin(), {postgres::kOutwaitLongWriters});
+  request.conclude = [this, job](ProcessContext&, const Outcome& outcome) {
+    if (postgres::is_imported(outcome.results)) open_import_ = job;
+    else backup_.end_long_transaction();
+    return open_import_ ? StoreResult::ok() : StoreResult(atom("skipped"));
+  };
+  submit(context, backup_, std::move(request), std::move(then));
+}
+
+// If the connection has been lost, the piece finds no state in its transaction.
+void DatabaseBackup::import_rows(ProcessContext& context, ImportId id, const store::RowsPage& page,
+                                 Answer then) {
+  if (!open_import_ || open_import_->id != id) return then(context, import_has_ended());
+  const OpenImport job = *std::exchange(open_import_, std::nullopt);
+
+  postgres::Request request{{postgres::import_more_rows(job.key, page.rows)}};
+  if (!page.next) request.statements.push_back({sql::kCommitParts});
+  request.conclude = [this, job, is_last = !page.next](ProcessContext& in, const Outcome& outcome) {
+    const bool is_added = postgres::is_imported(outcome.results.first(1));
+    if (is_added && !is_last) open_import_ = job;
+    else backup_.end_long_transaction();
+    if (is_last) refresh_(in, {{job.key.name}});
+    return is_added ? StoreResult::ok() : import_has_ended();
+  };
+  submit(context, backup_, std::move(request), std::move(then));
+}
+
+}  // namespace supervisorring

@@ -7,7 +7,8 @@
 -module('Elixir.Supervisorring.Server').
 
 -export([tell/3, tell/4, schedule/3, cancel/1, postpone/1, after_save/1, now/0]).
--export([put_row/3, get_row/2, get_row/3, delete_row/2, rows/1, rows/2]).
+-export([put_row/3, get_row/2, get_row/3, delete_row/2, delete_rows/1, delete_rows/2]).
+-export([rows/1, rows/2]).
 -export(['MACRO-__using__'/2, '__after_compile__'/2, '__info__'/1]).
 
 -export_type([id/0, action/0, started/0, noreply/0, row_key/0]).
@@ -133,6 +134,15 @@ get_row(Collection, Key, Default) -> supervisorring_rows:get(Collection, Key, De
 %% @doc Deletes that row, if there is one. It is saved as `put_row/3' is.
 -spec delete_row(Collection :: atom(), row_key()) -> ok.
 delete_row(Collection, Key) -> supervisorring_rows:delete(Collection, Key).
+
+%% @doc Deletes all rows of the collection, and returns their number.
+-spec delete_rows(Collection :: atom()) -> Deleted :: non_neg_integer().
+delete_rows(Collection) -> supervisorring_rows:delete_range(Collection, []).
+
+%% @doc Deletes the rows that `rows/2' returns for these options, and returns their number.
+-spec delete_rows(Collection :: atom(), supervisorring_rows:options()) ->
+          Deleted :: non_neg_integer().
+delete_rows(Collection, Options) -> supervisorring_rows:delete_range(Collection, Options).
 
 %% @doc Returns all rows of the collection, in the order of their keys.
 -spec rows(Collection :: atom()) -> [{row_key(), Value :: term()}].

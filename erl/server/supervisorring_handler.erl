@@ -131,9 +131,11 @@ with_code(#handler{module = Module, host = Host} = Handler) ->
                     has_dump = supervisorring_code:exports(Module, dump, 1)}.
 
 activate(initial, #handler{module = Module, child = {_, Id}} = Handler) ->
+    supervisorring_rows:begin_activation(),
     {State, Action} = started(returned(Module, init, [Id]), infinity),
     activate(State, Action, Handler);
 activate({Version, Saved}, #handler{module = Module} = Handler) ->
+    supervisorring_rows:begin_activation(),
     case ?SAVED:can_load(Module, Version) of
         true -> activate(?SAVED:load_for_activation(Module, Version, Saved), infinity, Handler);
         false -> refused

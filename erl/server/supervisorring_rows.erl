@@ -5,8 +5,8 @@
 %% edit that is saved meanwhile is seen twice, and never missed.
 -module(supervisorring_rows).
 
--export([open/3, close/0, take_change/0]).
--export([put/3, get/3, delete/2, range/2]).
+-export([open/3, begin_activation/0, close/0, take_change/0]).
+-export([put/3, get/3, delete/2, range/2, delete_range/2]).
 
 -type collection() :: supervisorring_row_format:collection().
 -type key() :: supervisorring_row_format:key().
@@ -18,7 +18,9 @@
                version :: pos_integer(),
                host :: supervisorring_host:host(),
                edits = #{} :: supervisorring_row_table:edits(),
-               edited_bytes = 0 :: non_neg_integer()}).
+               edited_bytes = 0 :: non_neg_integer(),
+               %% So many of those do not count against the limit of a callback.
+               exempt_bytes = 0 :: non_neg_integer() | infinity}).
 
 -record(range, {from :: supervisorring_row_format:name(),
                 until :: supervisorring_row_format:name(),
@@ -38,6 +40,10 @@
 -spec open(module(), Version :: pos_integer(), supervisorring_host:host()) -> ok.
 open(Module, Version, Host) -> set(#rows{module = Module, version = Version, host = Host}).
 
+%% It may move a whole state into rows, so only the limit on all rows applies.
+-spec begin_activation() -> ok.
+begin_activation() -> set((erlang:get(?MODULE))#rows{exempt_bytes = infinity}).
+
 %% A crash report would show the edits.
 -spec close() -> ok.
 close() ->
@@ -49,10 +55,13 @@ close() ->
 take_change() ->
     case erlang:get(?MODULE) of
         #rows{edits = Edits} = Rows when map_size(Edits) > 0 ->
-            Settled = Rows#rows{edits = #{}, edited_bytes = 0},
+            Settled = Rows#rows{edits = #{}, edited_bytes = 0, exempt_bytes = 0},
             set(Settled),
             {Edits, bytes_after(Edits, Settled)};
-        #rows{} ->
+        #rows{exempt_bytes = 0} ->
+            none;
+        #rows{} = Rows ->
+            set(Rows#rows{exempt_bytes = 0}),
             none
     end.
 
@@ -84,14 +93,31 @@ put(Collection, Key, Value) ->
 -spec delete(collection(), key()) -> ok.
 delete(Collection, Key) -> stage(?FORMAT:name(Collection, Key), erase, rows(delete_row)).
 
-stage(Name, Edit, #rows{edits = Edits, edited_bytes = Before} = Rows) ->
-    Replaced = case Edits of #{Name := Old} -> cost_of_edit(Name, Old); #{} -> 0 end,
-    case Before - Replaced + cost_of_edit(Name, Edit) of
-        Bytes when Bytes > ?MAX_EDITED_BYTES ->
+%% The rows are read, since the record has to know their sizes.
+-spec delete_range(collection(), options()) -> Deleted :: non_neg_integer().
+delete_range(Collection, Options) ->
+    Before = rows(delete_rows),
+    Names = [Name || {Name, _Bytes} <- in_range(parse(Collection, Options), Before)],
+    After = lists:foldl(fun(Name, Rows) -> with_edit(Name, erase, Rows) end, Before, Names),
+
+    Added = max(0, After#rows.edited_bytes - Before#rows.edited_bytes),
+    Exempt = case Before#rows.exempt_bytes of infinity -> infinity; Bytes -> Bytes + Added end,
+    set(After#rows{exempt_bytes = Exempt}),
+    length(Names).
+
+stage(Name, Edit, Before) ->
+    case with_edit(Name, Edit, Before) of
+        #rows{edited_bytes = Bytes, exempt_bytes = Exempt}
+          when is_integer(Exempt), Bytes - Exempt > ?MAX_EDITED_BYTES ->
             refuse("the callback changes more than 8 MiB of rows", []);
-        Bytes ->
-            set(Rows#rows{edits = Edits#{Name => Edit}, edited_bytes = Bytes})
+        After ->
+            set(After)
     end.
+
+with_edit(Name, Edit, #rows{edits = Edits, edited_bytes = Before} = Rows) ->
+    Replaced = case Edits of #{Name := Old} -> cost_of_edit(Name, Old); #{} -> 0 end,
+    Rows#rows{edits = Edits#{Name => Edit},
+              edited_bytes = Before - Replaced + cost_of_edit(Name, Edit)}.
 
 cost_of_edit(Name, erase) -> ?FORMAT:cost(Name, <<>>);
 cost_of_edit(Name, Bytes) -> ?FORMAT:cost(Name, Bytes).
@@ -107,16 +133,15 @@ get(Collection, Key, Default) ->
 -spec range(collection(), options()) -> [{key(), Value :: term()}].
 range(Collection, Options) ->
     Rows = rows(rows),
-    #range{from = From, until = Until, side = Side, count = Count} = Range =
-        parse(Collection, Options),
-    #{stored := Stored, edits := Edits} = view({Side, ?PAGE_ROWS, From, Until}, Rows),
-
-    Found = case Stored of
-                none -> take(Count, overlay([], Edits, Side));
-                some -> pages(Range, Edits, Rows)
-            end,
     [{?FORMAT:key(Name), value(Collection, Bytes, Rows)}
-     || {Name, Bytes} <- from_side(Side, Found)].
+     || {Name, Bytes} <- in_range(parse(Collection, Options), Rows)].
+
+in_range(#range{from = From, until = Until, side = Side, count = Count} = Range, Rows) ->
+    #{stored := Stored, edits := Edits} = view({Side, ?PAGE_ROWS, From, Until}, Rows),
+    case Stored of
+        none -> from_side(Side, take(Count, overlay([], Edits, Side)));
+        some -> from_side(Side, pages(Range, sorted(Side, maps:to_list(Edits)), Rows))
+    end.
 
 value(Collection, Bytes, #rows{module = Module, version = Own}) ->
     {Version, Saved} = ?FORMAT:decode(Bytes),
@@ -162,12 +187,16 @@ bad_option(Bad) ->
 %% Returns the size of all rows before this callback, and the rows of those names.
 find(Names, Rows) ->
     #{bytes := Size, stored := Stored, edits := Edits} = view({names, Names}, Rows),
-    case [Name || Stored =:= some, Name <- Names, not is_map_key(Name, Edits)] of
-        [] -> {Size, overlay([], Edits, first)};
-        Unknown -> {Size, overlay(read({names, Unknown}, Rows), Edits, first)}
-    end.
+    Unknown = [Name || Stored =:= some, Name <- Names, not is_map_key(Name, Edits)],
+    {Size, overlay(read_named(lists:sort(Unknown), Rows), Edits, first)}.
 
-%% Returns the rows in the order of their distance from the range's side.
+read_named([], _Rows) ->
+    [];
+read_named(Names, Rows) ->
+    Page = lists:sublist(Names, ?PAGE_ROWS),
+    read({names, Page}, Rows) ++ read_named(lists:nthtail(length(Page), Names), Rows).
+
+%% Takes the edits, and returns the rows, in the order of their distance from the range's side.
 pages(#range{count = Count, from = From, until = Until}, _Edits, _Rows)
   when Count =:= 0; From >= Until ->
     [];
@@ -175,17 +204,18 @@ pages(#range{from = From, until = Until, side = Side, count = Count} = Range, Ed
     %% Each edit may erase a row of the page.
     Asked = case Count of
                 infinity -> ?PAGE_ROWS;
-                _ -> min(?PAGE_ROWS, Count + length([erase || erase <- maps:values(Edits)]))
+                _ -> min(?PAGE_ROWS, Count + length([erase || {_Name, erase} <- Edits]))
             end,
     Page = read({Side, Asked, From, Until}, Rows),
 
     case length(Page) < Asked of
         true ->
-            take(Count, overlay(Page, Edits, Side));
+            take(Count, overlay(Page, maps:from_list(Edits), Side));
         false ->
             #range{from = RestFrom, until = RestUntil} = Rest = beyond(Page, Range),
-            Later = supervisorring_row_table:select({Side, Asked, RestFrom, RestUntil}, Edits),
-            Found = take(Count, overlay(Page, maps:without(maps:keys(Later), Edits), Side)),
+            IsOfPage = fun({Name, _Edit}) -> Name < RestFrom orelse Name >= RestUntil end,
+            {OfPage, Later} = lists:splitwith(IsOfPage, Edits),
+            Found = take(Count, overlay(Page, maps:from_list(OfPage), Side)),
             Found ++ pages(Rest#range{count = less(Count, length(Found))}, Later, Rows)
     end.
 
@@ -197,7 +227,9 @@ beyond([{First, _Bytes} | _], #range{side = last} = Range) ->
 
 overlay(Stored, Edits, Side) ->
     All = maps:to_list(maps:merge(maps:from_list(Stored), Edits)),
-    from_side(Side, lists:sort([Row || {_, Bytes} = Row <- All, Bytes =/= erase])).
+    sorted(Side, [Row || {_, Bytes} = Row <- All, Bytes =/= erase]).
+
+sorted(Side, Rows) -> from_side(Side, lists:sort(Rows)).
 
 from_side(first, Rows) -> Rows;
 from_side(last, Rows) -> lists:reverse(Rows).

@@ -154,4 +154,11 @@ Task<std::vector<std::pair<Key, Value>>> rows(std::string collection, RowRange r
   co_return typed;
 }
 
+// Deletes the rows that rows() would return, and returns their number.
+inline Task<std::int64_t> delete_rows(std::string collection, RowRange range = {}) {
+  const auto erase = [&](auto then) { delete_rows(collection, range, std::move(then)); };
+  detail::RowsAwaiter<std::int64_t, decltype(erase)> awaiter(erase);
+  co_return co_await awaiter;
+}
+
 }  // namespace supervisorring::durable

@@ -93,7 +93,7 @@ class RowRange {
   [[nodiscard]] RowRange last(std::int64_t count) const { return {after_, before_, count, true}; }
 
  private:
-  friend void rows(std::string_view, const RowRange&, std::function<void(std::vector<Row>)>);
+  friend struct RowRangeReader;
   RowRange(std::optional<RowKey> after, std::optional<RowKey> before, std::int64_t count,
            bool takes_last)
       : after_(std::move(after)),
@@ -113,5 +113,8 @@ void delete_row(std::string_view collection, const RowKey&);
 void get_row(std::string_view collection, const RowKey&,
              std::function<void(std::optional<Term>)> then);
 void rows(std::string_view collection, const RowRange&, std::function<void(std::vector<Row>)> then);
+// Deletes the rows that rows() would give, and then passes their number.
+void delete_rows(std::string_view collection, const RowRange&,
+                 std::function<void(std::int64_t)> then);
 
 }  // namespace supervisorring::durable

@@ -220,6 +220,7 @@ void EmbeddedStore::restore_now(ProcessContext& context, const Child& child, Rol
   const store::Record record =
       replica().load(*replica().find({child.name, part}), store::Loads::eager_rows);
   Holding& own = holding(child, role);
+  if (part.empty()) own.draft.reset();
   const Basis preferred = holder(child).basis(part);
   const store::Version* version = own.shadow ? diverged_from(record.versions, preferred) : nullptr;
   if (version) holding(child, Role::holder).merges(part, version);
@@ -398,6 +399,8 @@ void EmbeddedStore::commit(ProcessContext& context, const ChildKey& key, Role ro
   if (role == Role::retired)
     return then(context,
                 child_holders_.store_refusal(child, role).value_or(StoreError::superseded));
+  if (role == Role::holder && value.is_long())
+    return save_long(context, child, stored, std::move(value), std::move(then));
   if (role == Role::holder)
     return save_value(context, child, stored, std::move(value), std::move(then));
   auto& unwritten = holding(child, role).unwritten;
@@ -416,8 +419,41 @@ void EmbeddedStore::save_value(ProcessContext& context, const Child& child, cons
                });
 }
 
+// The edits go into a draft first, and the write then has only the state.
+void EmbeddedStore::save_long(ProcessContext& context, const Child& child, const Part& part,
+                              Commit value, Answer then) {
+  const auto whole = std::make_shared<const Commit>(std::move(value));
+  const Run draft = [=, this](ProcessContext& in, const Answer& answer) {
+    const store::RecordPtr record = replica().find({child.name, part});
+    Holding& own = holding(child, Role::holder);
+    const store::Version* const base =
+        to_continue(record->versions, own.basis(part), consistency());
+    store::Write plan;
+    if (const StoreResult planned = plan_side_rows(replica(), *record, base, *whole, plan);
+        !planned)
+      return answer(in, planned);
+
+    const Drafted drafted{replica().begin_draft(record->key),
+                          base ? base->side_rows : store::SideRows{}};
+    own.draft = drafted.draft;
+    const Run finish = [=, this, state = whole->state](ProcessContext& later, const Answer& done) {
+      write(later, child, part, {state}, done, &drafted);
+    };
+    const bool keeps_rows = base && plan.base && base->side_rows.exist();
+    fill_draft(in, records_, drafted.draft,
+               edited_rows(records_, keeps_rows ? replica().hold(record->key, *base) : nullptr,
+                           std::move(plan.edits)),
+               [=, this](ProcessContext& later, const StoreResult& filled) {
+                 if (!filled) return answer(later, filled);
+                 for_instance(later, child, Role::holder, kStoreTimeout, answer, finish);
+               });
+  };
+  for_instance(context, child, Role::holder, kStoreTimeout,
+               child_holders_.excusing(child, Role::holder, std::move(then)), draft);
+}
+
 void EmbeddedStore::write(ProcessContext& context, const Child& child, const Part& part,
-                          const Commit& value, const Answer& then) {
+                          const Commit& value, const Answer& then, const Drafted* drafted) {
   const Consistency how = consistency();
   const store::RecordPtr record = replica().find({child.name, part});
   const store::Versions& versions = record->versions;
@@ -439,8 +475,15 @@ void EmbeddedStore::write(ProcessContext& context, const Child& child, const Par
   // The branch of a stale instance has no side rows, and a merge may keep that one.
   if (!base && may_branch && has_lazy_rows(replica(), *record))
     return then(context, StoreError::superseded);
-  if (const StoreResult planned = plan_side_rows(replica(), *record, base, value, write); !planned)
+  if (drafted) {
+    // Another instance may have begun here meanwhile, and has then read the old state.
+    if (own.draft.lock() != drafted->draft ||
+        !drafted->of_base.equals(base ? base->side_rows : store::SideRows{}))
+      return then(context, StoreError::superseded);
+    write.draft = drafted->draft;
+  } else if (auto planned = plan_side_rows(replica(), *record, base, value, write); !planned) {
     return then(context, planned);
+  }
   keep_writer();
   const auto dot = records_.write(context, std::move(write));
   if (!dot) return then(context, StoreResult::permanent(dot.error()));

@@ -96,6 +96,7 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
     std::vector<std::pair<Part, Commit>> unwritten;  // a candidate's states
     // The diverged versions that are being merged into this instance.
     std::vector<std::pair<Part, store::Dot>> merging;
+    std::weak_ptr<store::HeldRows> draft;  // of its long write
 
     const Basis& basis(const Part&) const;
     void merges(const Part&, const store::Version*);
@@ -127,7 +128,14 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   void claim_epoch_of(ProcessContext&, const Child&, Claimant, Answer);
   void claim_epoch_now(ProcessContext&, const Child&, Claimant, const Answer&);
   void save_value(ProcessContext&, const Child&, const Part&, Commit, Answer);
-  void write(ProcessContext&, const Child&, const Part&, const Commit&, const Answer&);
+  // The side rows after a long write, and those from which they were made.
+  struct Drafted {
+    store::HeldRowsPtr draft;
+    store::SideRows of_base;
+  };
+  void save_long(ProcessContext&, const Child&, const Part&, Commit, Answer);
+  void write(ProcessContext&, const Child&, const Part&, const Commit&, const Answer&,
+             const Drafted* = nullptr);
   Result<store::Sequence> erase(ProcessContext&, const store::Records&, Epoch below);
 
   void presume_bases(const Child&, Holding&);

@@ -46,6 +46,9 @@ struct Commit {
   store::SideRowEdits edits = {};
   bool erases_lazy_rows = false;  // all of them, before the edits
 
+  // No ordinary callback changes so many rows. Such a write must not hold up those of other
+  // children, so its instance makes no other before the answer.
+  bool is_long() const { return edits.erase.size() + edits.put.size() > 33'000; }
   // Makes this one stand for both.
   void append(Commit later);
 };

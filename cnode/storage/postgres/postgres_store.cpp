@@ -2,6 +2,7 @@
 
 #include <unordered_set>
 
+#include "storage/interface/backup_record.h"
 #include "storage/interface/spliced_state.h"
 #include "storage/postgres/statements.h"
 #include "supervisorring/external_format.h"
@@ -123,6 +124,9 @@ void PostgresStore::restore(ProcessContext& context, const ChildKey& child, Role
   if (!serial) return;
   const Term name = name_of(child);
   if (role == Role::holder && part.is_nil()) {
+    // A new claim waits for a long write of the previous instance, or voids it.
+    if (Holding& own = holdings_.at(name); std::exchange(own.has_long_write, false))
+      renew(context, name, own);
     const auto ahead = read_ahead_.extract(name);
     if (ahead && ahead.mapped().serial == *serial && ahead.mapped().record &&
         holdings_.at(name).phase == Phase::held)
@@ -187,6 +191,12 @@ void PostgresStore::commit(ProcessContext& context, const ChildKey& child, Role 
     candidates_[name].unwritten[part].append(std::move(change));
     return then(context, StoreResult::ok());
   }
+  write(context, child, role, part, change, Awaited::yes, std::move(then));
+}
+
+void PostgresStore::write(ProcessContext& context, const ChildKey& child, Role role,
+                          const Term& part, const Commit& change, Awaited awaited, Answer then) {
+  const Term name = name_of(child);
   const auto serial = begin_request(context, child, role, then);
   if (!serial) return;
   Holding& own = holdings_.at(name);
@@ -215,7 +225,39 @@ void PostgresStore::commit(ProcessContext& context, const ChildKey& child, Role 
     const bool is_known = outcome.attempt == postgres::Attempt::first;
     return is_known ? refused : StoreError::not_replicated;
   };
-  session_.submit(context, std::move(request));
+  if (!change.is_long() || awaited == Awaited::no || scans_.outage())
+    return session_.submit(context, std::move(request));
+  own.has_long_write = true;
+  submit_long(context, key.name, std::move(request));
+}
+
+// On the member's own connection it would cost the lease. A request there comes before it, to keep
+// the order, and another after it, whose receipt would show that the server has lost it.
+void PostgresStore::submit_long(ProcessContext& context, const std::string& key,
+                                postgres::Request request) {
+  const Answer then = std::exchange(request.answer, {});
+  const auto write = std::make_shared<postgres::Request>(std::move(request));
+  write->timeout = kLargeImportTimeout;
+  write->is_repeatable = false;
+  write->answer = [this, key, then](ProcessContext& in, const StoreResult& written) {
+    if (!written) return then(in, written);
+    const auto answer = [then](ProcessContext& later, const StoreResult& confirmed) {
+      then(later, confirmed ? StoreResult::ok() : StoreError::not_replicated);
+    };
+    session_.submit(in, {postgres::current_claim(key), {}, answer, postgres::kWriteTimeout});
+  };
+
+  const auto fence = [write, key](ProcessContext&, const Outcome& outcome) {
+    const postgres::ClaimId claim = postgres::current_claim_result(outcome.results);
+    write->statements.push_back(postgres::keep_claim(key, claim));
+    return StoreResult::ok();
+  };
+  const auto send = [this, write, then](ProcessContext& in, const StoreResult& fenced) {
+    if (!fenced) return then(in, StoreError::store_unavailable);
+    scans_.act_for(session_);
+    scans_.submit(in, std::move(*write));
+  };
+  session_.submit(context, {postgres::current_claim(key), fence, send, postgres::kWriteTimeout});
 }
 
 void PostgresStore::claim_epoch(ProcessContext& context, const ChildKey& child, Role role,
@@ -456,7 +498,8 @@ void PostgresStore::adopt(ProcessContext& context, const ChildKey& child, const 
   set_epoch(name, holdings_.at(name), candidate.epoch);
   holdings_.at(name).as_candidate = candidate.serial;
   for (const auto& [part, state] : candidate.unwritten)
-    commit(context, child, Role::holder, part, state, [](ProcessContext&, const StoreResult&) {});
+    write(context, child, Role::holder, part, state, Awaited::no,
+          [](ProcessContext&, const StoreResult&) {});
 }
 
 // `offered` is {Claim, Hop, HasState}. A BEAM keeps it until the database has it.

@@ -105,6 +105,7 @@ class PostgresStore final : public Store {
     Serial as_candidate{};     // The instance may have asked for its epoch before it was adopted.
     bool was_offered = false;  // Another member may yet present a hop, and needs the row for it.
     bool may_have_splices = true;
+    bool has_long_write = false;  // It may yet commit, on another connection.
   };
   // The whole state as a claim has read it, for the first restore(). Any write discards it.
   struct ReadAhead {
@@ -134,6 +135,10 @@ class PostgresStore final : public Store {
   Holding& holding(ProcessContext&, const Term& name);
   std::optional<Serial> begin_request(ProcessContext&, const ChildKey&, Role, Answer&);
   StoreResult superseded(ProcessContext&, const Term& name, Serial);
+  enum class Awaited : bool { no, yes };
+  void write(ProcessContext&, const ChildKey&, Role, const Term& part, const Commit&, Awaited,
+             Answer);
+  void submit_long(ProcessContext&, const std::string& key, postgres::Request);
   std::optional<postgres::ClaimId> last_claim(const Term& name) const;
   void remove(ProcessContext&, const Term& name, std::optional<postgres::ClaimId>, Answer);
   void set_epoch(const Term& name, Holding&, Epoch);

@@ -45,7 +45,16 @@ sql::Statement prepare_import(const std::string& name, std::string label, Overwr
       {sql::bytea(name), sql::bytea(std::move(label)), sql::boolean(overwrite == Overwrite::yes)}};
 }
 
-sql::Parameter array_of(const std::vector<std::string>& values) {
+// The connection would give up a server that is silent during one long statement.
+template <class Row>
+std::span<const Row> take_some(std::span<const Row>& rows) {
+  constexpr std::size_t kRowsOfStatement = 2'000;
+  const auto taken = rows.first(std::min(rows.size(), kRowsOfStatement));
+  rows = rows.subspan(taken.size());
+  return taken;
+}
+
+sql::Parameter array_of(std::span<const std::string> values) {
   return sql::bytea_array({values.begin(), values.end()});
 }
 
@@ -237,10 +246,10 @@ sql::Transaction commit(const store::Key& key, const store::Value& state,
   if (erases == ErasesSplices::yes) statements.push_back({kEraseSplices, {name, part}});
   if (erases_lazy == ErasesLazyRows::yes)
     statements.push_back({kEraseLazyRows, {name, part, written}});
-  if (!edits.erase.empty())
-    statements.push_back({kEraseNamedRows, {name, part, written, array_of(edits.erase)}});
-  if (!edits.put.empty())
-    statements.push_back(with_columns({kPutSideRows, {name, part, written}}, key, edits.put));
+  for (std::span names(edits.erase); !names.empty();)
+    statements.push_back({kEraseNamedRows, {name, part, written, array_of(take_some(names))}});
+  for (std::span rows(edits.put); !rows.empty();)
+    statements.push_back(with_columns({kPutSideRows, {name, part, written}}, key, take_some(rows)));
   return statements;
 }
 
@@ -253,6 +262,10 @@ ClaimId current_claim_result(Replies replies) {
   return {replies[0][0].bigint(0), replies[0][0].bigint(1)};
 }
 
+sql::Statement keep_claim(const std::string& name, ClaimId id) {
+  return {kKeepClaim, {sql::bytea(name), sql::bigint(id.claim), sql::bigint(id.hop)}};
+}
+
 sql::Transaction remove(const std::string& name, Takeover takeover, ClaimId since) {
   sql::Statement statement{kDelete, takeover_parameters(name, takeover)};
   statement.parameters.push_back(sql::bigint(since.claim));
@@ -262,14 +275,6 @@ sql::Transaction remove(const std::string& name, Takeover takeover, ClaimId sinc
 
 sql::Transaction import_state(const store::Key& key, std::string label, const store::Value& state,
                               Overwrite overwrite, std::span<const store::SideRow> rows) {
-  // The connection would give up a server that is silent during one long statement.
-  constexpr std::size_t kRowsOfStatement = 2'000;
-  const auto take_rows = [&rows] {
-    const auto taken = rows.first(std::min(rows.size(), std::size_t{kRowsOfStatement}));
-    rows = rows.subspan(taken.size());
-    return taken;
-  };
-
   sql::Transaction statements{prepare_import(key.name, std::move(label), overwrite)};
   if (overwrite == Overwrite::yes)
     statements.push_back({kEraseSideRows, {sql::bytea(key.name), sql::bytea(key.part)}});
@@ -277,8 +282,8 @@ sql::Transaction import_state(const store::Key& key, std::string label, const st
       {kImportState,
        {sql::bytea(key.name), sql::bytea(key.part), sql::bytea(*state.bytes),
         sql::bytea(sealed(key, state.checksum)), sql::boolean(overwrite == Overwrite::yes)}},
-      key, take_rows()));
-  while (!rows.empty()) statements.push_back(import_more_rows(key, take_rows()));
+      key, take_some(rows)));
+  while (!rows.empty()) statements.push_back(import_more_rows(key, take_some(rows)));
   return statements;
 }
 

@@ -122,6 +122,8 @@ struct ClaimId {
 };
 sql::Transaction current_claim(const std::string& name);
 ClaimId current_claim_result(Replies);
+// It fences a transaction that does not go through the member's own connection.
+sql::Statement keep_claim(const std::string& name, ClaimId);
 
 // Deletes all that is stored under the name, unless another member holds it or has held it since.
 sql::Transaction remove(const std::string& name, Takeover, ClaimId since = {});

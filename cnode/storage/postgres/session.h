@@ -34,8 +34,8 @@ inline MemberId draw_member_id(ProcessContext& context) {
   return MemberId{static_cast<std::int64_t>(context.random() >> 2)};
 }
 
-// All but the first have no lease, and are open only while they are used. They write only to
-// import large records.
+// All but the first have no lease, and are open only while they are used. They write only
+// states with many side rows.
 enum class Purpose : std::uint8_t {
   member,
   scans,
@@ -72,6 +72,8 @@ class Session {
       : connection_(connection), options_(std::move(options)), listener_(listener) {}
 
   void start(ProcessContext&, MemberId);
+  // The statements of another purpose then have the id of that session's member.
+  void act_for(const Session& member) { member_ = member.member_; }
   void submit(ProcessContext&, Request);
   void handle(ProcessContext&, const sql::Event&);
   void tick(ProcessContext&);  // twice a second

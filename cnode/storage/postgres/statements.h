@@ -89,6 +89,11 @@ inline constexpr const char* kHeldNames = "select name from children where holde
 
 inline constexpr const char* kCurrentClaim = "select claim, hop from children where key = $2";
 
+// Fails the transaction unless the child has hop $4 of claim $3, and keeps it so until the end.
+inline constexpr const char* kKeepClaim = R"(
+  select fail('the child has been claimed again') where not exists (
+    select from children where key = $2 and claim = $3 and hop = $4 for share))";
+
 // Deletes a child that this member holds, or that is free and still has hop $6 of claim $5. Returns
 // a row if the child stays.
 inline constexpr const char* kDelete = SUPERVISORRING_SEEN R"(,

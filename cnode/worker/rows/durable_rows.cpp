@@ -58,6 +58,20 @@ void read_and_upgrade(RowsQuery query, std::function<void(std::vector<Row>)> the
 
 }  // namespace
 
+struct RowRangeReader {
+  static RowsQuery query(std::string_view collection, const RowRange& range) {
+    if (range.count_ < 0) throw std::invalid_argument("rows: the count is negative");
+    const Bytes prefix = valid_name(row_format::prefix_of(atom(collection)));
+
+    // No name lies between another one and that with a zero byte more. No key begins with 0xff.
+    RowsQuery query{range.takes_last_ ? RowsQuery::Kind::last : RowsQuery::Kind::first};
+    query.count = static_cast<std::size_t>(range.count_);
+    query.from = range.after_ ? name_of_row(collection, *range.after_) + '\0' : prefix;
+    query.end = range.before_ ? name_of_row(collection, *range.before_) : prefix + '\xff';
+    return query;
+  }
+};
+
 void put_row(std::string_view collection, const RowKey& key, const Term& value) {
   if (const auto cause = too_deep_to_share(measure(value)))
     throw GenServer::Exit{unsupported_term(*cause)};
@@ -81,15 +95,17 @@ void get_row(std::string_view collection, const RowKey& key,
 void rows(std::string_view collection, const RowRange& range,
           std::function<void(std::vector<Row>)> then) {
   if (!then) throw std::invalid_argument("rows: the function is empty");
-  if (range.count_ < 0) throw std::invalid_argument("rows: the count is negative");
-  const Bytes prefix = valid_name(row_format::prefix_of(atom(collection)));
+  read_and_upgrade(RowRangeReader::query(collection, range), std::move(then));
+}
 
-  // No name lies between another one and that with a zero byte more. No key begins with 0xff.
-  RowsQuery query{range.takes_last_ ? RowsQuery::Kind::last : RowsQuery::Kind::first};
-  query.count = static_cast<std::size_t>(range.count_);
-  query.from = range.after_ ? name_of_row(collection, *range.after_) + '\0' : prefix;
-  query.end = range.before_ ? name_of_row(collection, *range.before_) : prefix + '\xff';
-  read_and_upgrade(std::move(query), std::move(then));
+void delete_rows(std::string_view collection, const RowRange& range,
+                 std::function<void(std::int64_t)> then) {
+  if (!then) throw std::invalid_argument("delete_rows: the function is empty");
+  server_with_rows().read_rows(RowRangeReader::query(collection, range),
+                               [then = std::move(then)](const Term& stored) {
+                                 server_with_rows().delete_rows(stored);
+                                 then(std::ssize(stored.elements()));
+                               });
 }
 
 }  // namespace supervisorring::durable

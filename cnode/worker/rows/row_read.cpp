@@ -1,6 +1,7 @@
 #include "worker/rows/row_read.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -17,8 +18,10 @@ std::optional<RowsQuery> RowRead::next_query() const {
   if (query_.is_range()) return next_page();
 
   RowsQuery asked{query_.kind};
-  for (const Bytes& name : query_.names)
-    if (!ignores_older_ && !rows_.contains(name)) asked.names.push_back(name);
+  for (const Bytes& name : std::span(query_.names).subspan(names_read_)) {
+    if (ignores_older_ || asked.names.size() == kPageRows) break;
+    if (!rows_.contains(name)) asked.names.push_back(name);
+  }
   if (asked.names.empty()) return std::nullopt;
   return asked;
 }
@@ -38,7 +41,11 @@ void RowRead::take(const RowsQuery& asked, const Term& side_rows) {
   for (const Term& side_row : page)
     if (rows_.try_emplace(name_of(side_row), side_row[2]).second) ++stored_;
 
-  if (!asked.is_range() || page.size() < asked.count) is_complete_ = true;
+  if (!asked.is_range()) {
+    while (query_.names[names_read_++] != asked.names.back()) {}
+    return;
+  }
+  if (page.size() < asked.count) is_complete_ = true;
   else if (asked.kind == RowsQuery::Kind::first) query_.from = name_of(page.back()) + '\0';
   else query_.end = name_of(page.front());
 }

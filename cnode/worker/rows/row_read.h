@@ -38,6 +38,7 @@ class RowRead {
   RowChanges rows_;
   std::size_t changes_ = 0;  // how many of `rows_` are not from the store
   std::size_t stored_ = 0;   // and how many are
+  std::size_t names_read_ = 0;
   bool ignores_older_ = false, is_complete_ = false;
 };
 

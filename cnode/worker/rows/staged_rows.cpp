@@ -27,7 +27,7 @@ std::size_t size_of_row(BytesView name, const Term& bytes) {
   return std::max(kLeastSizeOfRow, name.size() + (bytes.is_nil() ? 0 : bytes.bytes().size()));
 }
 
-void StagedRows::stage(Bytes name, Term bytes) {
+void StagedRows::stage(Bytes name, Term bytes, Counts counts) {
   if (!bytes.is_nil() && bytes.bytes().size() > kMaxBytesOfRow)
     refuse_rows("the row has " + std::to_string(bytes.bytes().size()) +
                 " bytes, and the limit is 1 MiB");
@@ -35,10 +35,20 @@ void StagedRows::stage(Bytes name, Term bytes) {
   const auto earlier = changes_.find(name);
   const std::size_t dropped = earlier == changes_.end() ? 0 : size_of_row(name, earlier->second);
   const std::size_t staged = bytes_ - dropped + size_of_row(name, bytes);
-  if (staged > kMaxStagedBytes) refuse_rows("the callback changes more than 8 MiB of rows");
+  if (counts == Counts::no) exempt_bytes_ += staged - std::min(staged, bytes_);
+  if (staged > kMaxStagedBytes + exempt_bytes_)
+    refuse_rows("the callback changes more than 8 MiB of rows");
 
   bytes_ = staged;
   changes_.insert_or_assign(std::move(name), std::move(bytes));
+}
+
+void StagedRows::delete_read(const Term& rows) {
+  for (const Term& row : rows.elements()) {
+    const Bytes name(row[0].bytes());
+    if (!changes_.contains(name)) replaced_[name] = size_of_row(name, row[1]);
+    stage(name, Term(), Counts::no);
+  }
 }
 
 std::optional<RowsQuery> StagedRows::missing_read() const {

@@ -13,7 +13,7 @@
 
 namespace supervisorring {
 
-// The store sends all side rows of a server in one message (storage/interface/types.h).
+// kMaxLazyRowBytes of storage/interface/types.h is the same.
 inline constexpr std::size_t kMaxBytesOfRows = 48U << 20;
 
 // Returns what a row, or its deletion, counts against the limits.
@@ -21,8 +21,12 @@ std::size_t size_of_row(BytesView name, const Term& bytes);
 
 class StagedRows {
  public:
+  // An activation may move a whole state into rows, so the limit of a handler does not count there.
+  enum class Counts : bool { no, yes };
   // `bytes` is a binary, or [] to delete the row.
-  void stage(Bytes name, Term bytes);
+  void stage(Bytes name, Term bytes, Counts = Counts::yes);
+  // Deletes the result of a RowRead, however large it is.
+  void delete_read(const Term& rows);
   const RowChanges& changes() const { return changes_; }
 
   // Returns the read that total_after() still needs, if any.
@@ -35,8 +39,8 @@ class StagedRows {
 
  private:
   RowChanges changes_;
-  std::size_t bytes_ = 0;                  // of `changes_`
-  std::map<Bytes, std::size_t> replaced_;  // the sizes by name, with 0 for a new row
+  std::size_t bytes_ = 0, exempt_bytes_ = 0;  // of `changes_`
+  std::map<Bytes, std::size_t> replaced_;     // the sizes by name, with 0 for a new row
   std::optional<Term> refusal_;
 };
 

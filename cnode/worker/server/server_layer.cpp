@@ -314,8 +314,14 @@ void ServerLayer::stage_row(Bytes name, const std::optional<Term>& value) {
   Term bytes = value ? binary(row_format::encode({version(), *value})) : Term();
   auto staged = staged_rows_ ? staged_rows_ : std::make_shared<StagedRows>();
   // It may throw, and then nothing is staged.
-  staged->stage(std::move(name), std::move(bytes));
+  staged->stage(std::move(name), std::move(bytes), StagedRows::Counts{phase_ == Phase::active});
   staged_rows_ = std::move(staged);
+}
+
+void ServerLayer::stage_deletions(const Term& rows) {
+  if (rows.is_nil()) return;
+  if (!staged_rows_) staged_rows_ = std::make_shared<StagedRows>();
+  staged_rows_->delete_read(rows);
 }
 
 void ServerLayer::report_own_rows(std::size_t total_bytes) {

@@ -128,6 +128,7 @@ class ServerLayer {
   bool has_used_rows() const { return has_read_rows_ || staged_rows_; }
   // Without a value, the row is deleted. REQUIRES: as for version()
   void stage_row(Bytes name, const std::optional<Term>& value);
+  void stage_deletions(const Term& rows);
   const std::shared_ptr<StagedRows>& staged_rows() const { return staged_rows_; }
   // A successor would take the state of init() for saved, and drop the rows that belong to it.
   bool needs_step_before_handoff() const {

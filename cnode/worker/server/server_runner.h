@@ -69,6 +69,8 @@ class ServerRunner final : public ChildRunner {
   void after_save(std::function<void()> effect);
   // Without a value, the row is deleted.
   void change_row(Bytes name, const std::optional<Term>& value);
+  // Takes what read_rows() has just given.
+  void delete_rows(const Term& rows) { layer_->stage_deletions(rows); }
   // `then` gets the result of a RowRead. If the store refuses it, the handler crashes instead.
   void read_rows(RowsQuery, std::function<void(const Term& rows)> then);
 

@@ -24,7 +24,8 @@ operation(N) when N =< 6 -> {delete, pick(?COLLECTIONS), key()};
 operation(7) -> {get, pick(?COLLECTIONS), key()};
 operation(_) ->
     Options = [{'after', key()}, {before, key()}, {pick([first, last]), rand:uniform(6) - 1}],
-    {range, pick(?COLLECTIONS), maps:from_list([Each || Each <- Options, rand:uniform(2) =:= 1])}.
+    {pick([range, range, range, range, delete_range]), pick(?COLLECTIONS),
+     maps:from_list([Each || Each <- Options, rand:uniform(2) =:= 1])}.
 
 key() -> pick(lists:seq(-6, 6) ++ ?EDGES).
 
@@ -43,6 +44,9 @@ step({put, Collection, Key, Value}, Rows) -> {ok, Rows#{{Collection, Key} => Val
 step({delete, Collection, Key}, Rows) -> {ok, maps:remove({Collection, Key}, Rows)};
 step({get, Collection, Key}, Rows) -> {maps:get({Collection, Key}, Rows, none), Rows};
 step(delete_self, _Rows) -> {ok, #{}};
+step({delete_range, Collection, Options}, Rows) ->
+    {Found, _} = step({range, Collection, Options}, Rows),
+    {length(Found), maps:without([{Collection, Key} || {Key, _} <- Found], Rows)};
 step({range, Collection, Options}, Rows) ->
     Within = [{Key, Value} || {{Of, Key}, Value} <- lists:sort(maps:to_list(Rows)),
                               Of =:= Collection, is_within(Key, Options)],

@@ -21,7 +21,7 @@ groups() ->
              an_activation_saves_its_rows_with_the_first_step, a_deleted_server_has_no_rows,
              beyond_a_limit_a_request_fails_alone],
     OfRing = [stored_rows_load_and_are_upgraded, a_class_takes_over_the_rows_of_a_module,
-              rows_are_backed_up_and_exported],
+              rows_are_backed_up_and_exported, an_activation_and_a_range_change_all_rows_at_once],
     [{embedded, Cases ++ OfRing}, {postgres, Cases ++ OfRing},
      {sandbox, Cases ++ [bad_input_is_named]},
      {of_own_ring, [rows_move_with_their_servers, the_last_release_shares_the_rows]}].
@@ -104,6 +104,27 @@ an_activation_saves_its_rows_with_the_first_step(Config) ->
              kill(Id),
              ?assertEqual([{1, Callback}], all_of(Id, seed))
          end || Callback <- [init, activate]]
+    end).
+
+an_activation_and_a_range_change_all_rows_at_once(Config) ->
+    Count = list_to_integer(os:getenv("ROWS", "40000")),
+    each(Config, [erlang, c_node], lasting, fun({Sup, _}) ->
+        Script = flag(),
+        ok = file:write_file(Script, term_to_binary([{row, {fill, score, 1, Count, x}}])),
+        Id = {Sup, {activate, Script}},
+        ?assertEqual([x], rows(Id, [{get, score, Count}])),
+        ok = file:write_file(Script, term_to_binary([])),
+        ?assertExit({{not_saved, <<"the callback changes more", _/binary>>}, _},
+                    rows(Id, [{fill, score, 1, Count, y}])),
+
+        kill(Id),
+        ?assertEqual([Count - 2, ok],
+                     rows(Id, [{delete_range, score, #{'after' => 1, before => Count}},
+                               {put, score, 7, y}])),
+        kill(Id),
+        ?assertEqual([{1, x}, {7, y}, {Count, x}], all_of(Id, score)),
+        ?assertEqual([3], rows(Id, [{delete_range, score, #{}}])),
+        ?assertEqual(1, format(Id))
     end).
 
 a_deleted_server_has_no_rows(Config) ->

@@ -52,6 +52,11 @@ row({put, Collection, Key, Value}, _) -> supervisorring_server:put_row(Collectio
 row({get, Collection, Key}, _) -> supervisorring_server:get_row(Collection, Key, none);
 row({delete, Collection, Key}, _) -> supervisorring_server:delete_row(Collection, Key);
 row({range, Collection, Options}, _) -> supervisorring_server:rows(Collection, Options);
+row({delete_range, Collection, Options}, _) ->
+    supervisorring_server:delete_rows(Collection, Options);
+row({fill, Collection, First, Last, Value}, _) ->
+    lists:foreach(fun(Key) -> supervisorring_server:put_row(Collection, Key, Value) end,
+                  lists:seq(First, Last));
 row(crash, State) -> effect(raise, State);
 row(delete_self, State) -> effect(delete, State).
 

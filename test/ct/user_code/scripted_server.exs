@@ -49,6 +49,9 @@ defmodule ScriptedServer do
   defp row(:crash, state), do: effect(:raise, state)
   defp row(:delete_self, state), do: effect(:delete, state)
 
+  defp row({:delete_range, name, options}, _),
+    do: Supervisorring.Server.delete_rows(name, Enum.to_list(options))
+
   defp effect({:row, operation}, state), do: row(operation, state)
   defp effect({:note, path}, _), do: File.write!(path, ".", [:append, :raw])
   defp effect({:block, path}, _), do: wait_for(path)

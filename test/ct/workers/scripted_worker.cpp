@@ -66,6 +66,10 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated, public
   }
 
   Task<Term> use_rows(Term operation) {
+    if (operation.is_tagged("delete_range", 3)) {
+      const std::string collection(operation[1].atom_name());
+      co_return integer(co_await durable::delete_rows(collection, range_of(operation[2])));
+    }
     if (!operation.is_tagged("get", 3) && !operation.is_tagged("range", 3)) {
       change_rows(operation);
       co_return atom("ok");
@@ -81,6 +85,9 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated, public
       durable::put_row(operation[1].atom_name(), operation[2], operation[3]);
     if (operation.is_tagged("delete", 3))
       durable::delete_row(operation[1].atom_name(), operation[2]);
+    if (operation.is_tagged("fill", 5))
+      for (std::int64_t key = operation[2].to_int64(); key <= operation[3].to_int64(); ++key)
+        durable::put_row(operation[1].atom_name(), key, operation[4]);
     if (operation.is_atom("crash")) carry_out(atom("raise"));
     if (operation.is_atom("delete_self")) carry_out(atom("delete"));
   }

@@ -525,7 +525,7 @@ write(#server{ledger = Before, host = Host, write = Write} = Server) ->
         {Record, Edits, Ledger} ->
             watch_blank(supervisorring_ledger:is_blank(Ledger), Server),
             Server#server{ledger = keep_rows_of_candidate(Edits, Ledger, Host),
-                          write = supervisorring_write:start(Record, Edits, Host, Write)}
+                          write = supervisorring_write:start(Record, Edits, Ledger, Host, Write)}
     end.
 
 %% The store answers a candidate at once, and writes only when that has become the holder.

@@ -10,7 +10,7 @@
 -export([post/3, hold/3, serve_dispatcher/4, roll_back/1, save_erasures/2]).
 -export([inner_call/3, inner_reply/2, deferred/1, has_deferred/1, is_blank/1, holds_posts/1]).
 -export([save_activation/1, writes_done/1, writes_needed/1, without_largest/2, fullness/1]).
--export([view_rows/2, clear_rows/1, keep_written_rows/1]).
+-export([view_rows/2, clear_rows/1, keep_written_rows/1, has_state/1]).
 
 -type from() :: gen_server:from().
 -type time() :: supervisorring_requests:time().
@@ -123,6 +123,7 @@ snapshot(#ledger{snapshot = {Version, Encoded}} = Ledger) ->
         false -> initial
     end.
 
+-spec has_state(ledger()) -> boolean().
 has_state(#ledger{is_stored = IsStored, unsaved = Unsaved, is_deleted = IsDeleted}) ->
     (IsStored orelse Unsaved =:= change) andalso not IsDeleted.
 

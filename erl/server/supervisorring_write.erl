@@ -2,7 +2,7 @@
 %% it again in another form if the store asks for that, and measures how long it takes.
 -module(supervisorring_write).
 
--export([new/0, request/1, mean_us/1, start/4, answered/4]).
+-export([new/0, request/1, mean_us/1, start/5, answered/4]).
 
 -type host() :: supervisorring_host:host().
 -type ledger() :: supervisorring_ledger:ledger().
@@ -33,9 +33,14 @@ request(#write{sent = #sent{request = Request}}) -> Request.
 mean_us(#write{mean_us = Mean}) -> Mean.
 
 %% REQUIRES: no write is open.
--spec start(Record :: erlang:iovec(), supervisorring_checkpoint:edits(), host(), write()) ->
-          write().
-start(Record, Edits, Host, #write{splicer = Before} = Write) ->
+-spec start(Record :: erlang:iovec(), supervisorring_checkpoint:edits(), ledger(), host(),
+            write()) -> write().
+start(Record, Edits, Ledger, Host, Write) ->
+    %% A listing of ids does not look for the mark of deletion in splices.
+    Before = case supervisorring_ledger:has_state(Ledger) of
+                 true -> Write#write.splicer;
+                 false -> supervisorring_splicer:new()
+             end,
     {Save, Splicer} = supervisorring_splicer:save(Record, Before),
     Begun = Write#write{splicer = Splicer, began_us = now_us(), bytes = iolist_size(Record)},
     send(Save, Edits, Host, Begun).

@@ -57,12 +57,15 @@ void define_stored_pages(Node& node, StateScan& scan, const UnownedData& unowned
   };
   define("stored_page", [&scan](ProcessContext& context, const Term& supervisor, const Term& cursor,
                                 StoreAnswer then) {
-    scan.read(context, supervisor, cursor,
+    scan.read(context, supervisor, cursor, StateScan::Contents::if_marked,
               [then = std::move(then)](ProcessContext& in, const StoreResult& page) {
                 then(in, page ? ids_of_page(page) : page);
               });
   });
-  define("states_page", std::bind_front(&StateScan::read, &scan));
+  define("states_page", [&scan](ProcessContext& context, const Term& supervisor, const Term& cursor,
+                                StoreAnswer then) {
+    scan.read(context, supervisor, cursor, StateScan::Contents::all, std::move(then));
+  });
 }
 
 }  // namespace supervisorring

@@ -1,5 +1,6 @@
 #include "api/data/stored_state.h"
 
+#include "cluster/member/deletion_mark.h"
 #include "storage/interface/store.h"
 #include "worker/server/server_record.h"
 
@@ -23,7 +24,7 @@ Result<std::optional<StoredState>> stored_state_in(const Term& content) {
 }
 
 bool is_record_without_state(const Term& content) {
-  if (!content.is_binary() || !ServerRecord::may_be_deleted(content.bytes())) return false;
+  if (!content.is_binary() || !may_have_deleted_mark(content.bytes())) return false;
   const auto saved = stored_state_in(content);
   return saved && !*saved;
 }

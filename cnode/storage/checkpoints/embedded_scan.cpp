@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/member/deletion_mark.h"
 #include "otp/term/answer.h"
 #include "storage/checkpoints/scan_cursor.h"
 #include "storage/checkpoints/versions.h"
@@ -12,14 +13,25 @@
 
 namespace supervisorring {
 
+namespace {
+
+bool is_surely_unmarked(const store::Version& version) {
+  const auto& value = version.value;
+  if (!value || !value->bytes) return version.is_unmarked;
+  return spliced::is_head(*value) ? spliced::is_unmarked_head(*value)
+                                  : !may_have_deleted_mark(*value->bytes);
+}
+
+}  // namespace
+
 void EmbeddedScan::read(ProcessContext& context, const Term& supervisor, const Term& cursor,
-                        StoreAnswer then) {
+                        Contents contents, StoreAnswer then) {
   const auto first = key_at(cursor);
   if (!first) return then(context, StoreResult::permanent("no cursor: " + to_text(cursor, 100)));
-  const auto go_on = [this, first, prefix = stored_prefix(supervisor), then = std::move(then)](
-                         ProcessContext& in, const StoreResult& barrier) {
+  const auto go_on = [this, first, contents, prefix = stored_prefix(supervisor),
+                      then = std::move(then)](ProcessContext& in, const StoreResult& barrier) {
     if (!barrier) return then(in, barrier);
-    read_now(in, prefix, std::max(*first, store::Key{prefix, {}}), Repairs::yes, then);
+    read_now(in, prefix, std::max(*first, store::Key{prefix, {}}), contents, Repairs::yes, then);
   };
   if (!views_.has_older_members()) return records_.after_barrier(context, go_on);
   go_on(context, records_.has_all_of_group() ? StoreResult::ok() : StoreError::no_quorum);
@@ -27,7 +39,8 @@ void EmbeddedScan::read(ProcessContext& context, const Term& supervisor, const T
 
 // A damaged record begins a page of its own, which waits for the repair.
 void EmbeddedScan::read_now(ProcessContext& context, const std::string& prefix,
-                            const store::Key& first, Repairs repairs, const StoreAnswer& then) {
+                            const store::Key& first, Contents contents, Repairs repairs,
+                            const StoreAnswer& then) {
   if (records_.replica().header().copy_state == store::CopyState::partial)
     return then(context, StoreError::no_quorum);
   const auto records = records_.replica().scan(first, kPageStates + 1);
@@ -41,12 +54,12 @@ void EmbeddedScan::read_now(ProcessContext& context, const std::string& prefix,
     const store::Key& key = record->key;
     if (!key.name.starts_with(prefix)) break;
     if (seen++ == kPageStates || bytes >= kPageBytes) return answer(cursor_at(key));
-    const Term content = key.part.empty() ? content_of(*record) : Term();
+    const Term content = key.part.empty() ? content_of(*record, contents) : Term();
     if (content.is_nil()) continue;
     if (content.is_tuple() && seen > 1) return answer(cursor_at(key));
     if (content.is_tuple() && repairs == Repairs::yes)
       return records_.repair(context, key, [=, this](ProcessContext& in, const StoreResult&) {
-        read_now(in, prefix, key, Repairs::no, then);
+        read_now(in, prefix, key, contents, Repairs::no, then);
       });
     const auto child = child_named(key.name);
     if (!child) return then(context, StoreResult::permanent("a stored key cannot be read"));
@@ -56,8 +69,11 @@ void EmbeddedScan::read_now(ProcessContext& context, const std::string& prefix,
   answer(atom("done"));
 }
 
-Term EmbeddedScan::content_of(const store::Record& record) const {
+Term EmbeddedScan::content_of(const store::Record& record, Contents contents) const {
   if (!has_state(record)) return {};
+  const auto* const head = to_restore(record.versions, {}, consistency_in(views_.view()));
+  if (contents == Contents::if_marked && head && is_surely_unmarked(*head)) return binary("");
+
   const store::Record loaded = records_.replica().load(record, store::Loads::eager_rows);
   const auto* const version = to_restore(loaded.versions, {}, consistency_in(views_.view()));
   const store::Version whole = version ? whole_version(*version) : store::Version{};

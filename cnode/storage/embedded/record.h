@@ -57,7 +57,8 @@ struct Version {
   std::int64_t number = 0;     // it grows with each write, and a claim keeps it
   std::optional<Value> value;  // none for a mere claim
   SideRows side_rows;
-  bool damaged = false;  // this replica lacks its value or its side rows
+  bool damaged = false;      // this replica lacks its value or its side rows
+  bool is_unmarked = false;  // Its stored head says that its large value has no mark of deletion.
 
   bool is_loaded() const { return !damaged && (!value || value->bytes) && side_rows.are_here(); }
 };

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "cluster/member/deletion_mark.h"
 #include "storage/embedded/codec.h"
 
 namespace supervisorring::store {
@@ -26,13 +27,25 @@ void header_fields(auto& io, Is<Header> auto& header, auto& clock, auto& horizon
      header.records, header.bytes, header.has_had_side_rows);
 }
 
+// Release 0.7 reads this as a boolean.
+enum class HasValue : std::uint8_t { no, yes, unmarked };
+
+HasValue has_value_of(const Version& version) {
+  if (!version.value) return HasValue::no;
+  const auto& bytes = version.value->bytes;
+  const bool is_large = bytes && bytes->size() > kSmallBody;
+  return is_large && !may_have_deleted_mark(*bytes) ? HasValue::unmarked : HasValue::yes;
+}
+
 void head_fields(auto& io, Is<Version> auto& version) {
-  bool has_value = version.value.has_value();
+  HasValue has_value = has_value_of(version);
   io(version.dot, version.epoch, version.number, version.damaged, has_value,
      version.side_rows.bytes);
-  if constexpr (std::is_same_v<decltype(version), Version&>)
-    if (has_value) version.value = Value{};
-  if (has_value) io(version.value->size, version.value->checksum);
+  if constexpr (std::is_same_v<decltype(version), Version&>) {
+    if (has_value != HasValue::no) version.value = Value{};
+    version.is_unmarked = has_value == HasValue::unmarked;
+  }
+  if (version.value) io(version.value->size, version.value->checksum);
   if (version.side_rows.exist()) io(version.side_rows.digest, version.side_rows.branch);
 }
 

@@ -26,6 +26,10 @@ constexpr std::size_t kBaseRowBytes = 32U << 10;
 // An activation reads all rows.
 constexpr std::size_t kMaxDeltaRows = 256;
 
+// Release 0.7 writes 1 and 0, and reads these alike. storage/postgres/database_scan.cpp has them.
+constexpr char kUnmarkedSplice = 2;
+constexpr store::Checksum kUnmarkedBase{1};
+
 struct Head {
   std::optional<store::Checksum> predecessor;
   std::size_t base_rows = 0, rows = 0, row_bytes = 0;
@@ -39,8 +43,8 @@ store::Value encode_head(const Head& head) {
     detail::put_big_endian(bytes, static_cast<std::uint64_t>(number), size);
   };
   put(kFieldBytes + head.latest.size() + kSealBytes, 4);
-  put(head.predecessor.has_value(), 1);
-  put(head.predecessor.value_or(store::Checksum{}), 8);
+  put(head.predecessor ? kUnmarkedSplice : 0, 1);
+  put(head.predecessor.value_or(kUnmarkedBase), 8);
   put(head.base_rows, 2);
   put(head.rows, 2);
   put(head.row_bytes, 4);
@@ -138,6 +142,12 @@ std::optional<Update> with_delta(std::string_view head, std::string_view change)
 }
 
 bool is_head(const store::Value& value) { return value.bytes && value.bytes->starts_with(kMark); }
+
+bool is_unmarked_head(const store::Value& value) {
+  if (!head_in(value)) return false;
+  const std::string_view fields = std::string_view(*value.bytes).substr(kFieldsAt);
+  return fields[0] == kUnmarkedSplice || store::Checksum{detail::get64(fields, 1)} == kUnmarkedBase;
+}
 
 std::optional<store::Checksum> predecessor_of(const store::Value& value) {
   const auto head = head_in(value);

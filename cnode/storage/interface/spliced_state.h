@@ -33,6 +33,9 @@ std::optional<Update> with_delta(std::string_view head, std::string_view change)
 
 // These take any value, loaded or not.
 bool is_head(const store::Value&);
+// Tells whether it is a head whose record has no mark of deletion. Only releases up to 0.7 have
+// spliced a record with that mark.
+bool is_unmarked_head(const store::Value&);
 // Returns the checksum of the only value that this one may replace, if it depends on one. Any other
 // write has to erase the rows of the value that it replaces.
 std::optional<store::Checksum> predecessor_of(const store::Value&);

@@ -19,8 +19,11 @@ class StateScan {
 
   virtual ~StateScan() = default;
 
-  // Answers {ok, [{Id, Bytes | {error, Text}}], NextCursor | done}, or an error.
-  virtual void read(ProcessContext&, const Term& supervisor, const Term& cursor, StoreAnswer) = 0;
+  // Answers {ok, [{Id, Bytes | {error, Text}}], NextCursor | done}, or an error. With `if_marked`,
+  // an empty binary may stand for bytes that have no mark of deletion.
+  enum class Contents : bool { all, if_marked };
+  virtual void read(ProcessContext&, const Term& supervisor, const Term& cursor, Contents,
+                    StoreAnswer) = 0;
 
   // Answers {ok, [Supervisor], NextCursor | done} with one element for each state of the wanted
   // supervisors, or an error. It may lag behind the latest writes.

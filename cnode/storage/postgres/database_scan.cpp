@@ -15,6 +15,9 @@ namespace {
 
 // As kExportStates for the one part $3. Only children whose names begin with $6 have contents.
 // Of the side rows it needs only the splices.
+//
+// With $7, the server leaves out the states that have no mark of deletion, so a page can cover
+// more. The bytes are those of a head in storage/interface/spliced_state.cpp.
 constexpr const char* kScanSupervisor = R"(
   with named as materialized (
     select key, part, (select name from children c where c.key = s.key) as label
@@ -26,17 +29,22 @@ constexpr const char* kScanSupervisor = R"(
        where r.key = n.key and r.part = $3 and name > 'splice' and name < 'splicf')
     end as size from named n),
   page as materialized (
-    select * from (
+    select *, case when size is null or not $7 then size is not null else (
+      select case when substr(state, 1, 6) = decode('836900000003', 'hex')
+        then substr(state, 24, 1) <> decode('02', 'hex') and substr(state, 25, 8) <> int8send(1)
+        else position('$deleted'::bytea in state) > 0 end
+      from states s where s.key = summed.key and s.part = $3) end as is_read
+    from (
       select *, sum(coalesce(size, 0)) over (order by key) - coalesce(size, 0) as before
       from sized) summed
-    where before < $5)
+    where before < case when $7 then 16 * $5 else $5 end)
   select state, checksum, key, part, label, null::bytea, null::bigint from page left join lateral (
     select state, checksum from states s
-    where size is not null and s.key = page.key and s.part = $3 offset 0) s on true
+    where is_read and s.key = page.key and s.part = $3 offset 0) s on true
   union all
   select bytes, checksum, key, part, null, name, due from page, lateral (
     select bytes, checksum, name, due from side_rows r
-    where size is not null and r.key = page.key and r.part = $3
+    where is_read and r.key = page.key and r.part = $3
       and name > 'splice' and name < 'splicf' offset 0) r
   order by 3, 6 nulls first)";
 
@@ -63,12 +71,13 @@ StoreResult states_in(const Bytes& prefix, const postgres::Outcome& outcome) {
 }  // namespace
 
 void DatabaseScan::read(ProcessContext& context, const Term& supervisor, const Term& cursor,
-                        StoreAnswer then) {
+                        Contents contents, StoreAnswer then) {
   Bytes prefix = external_form(tuple(supervisor, Term()));
   prefix.pop_back();  // The id [] is one byte.
-  sql::Statement statement{kScanSupervisor,
-                           {key_after(cursor), sql::bytea(external_form(Term())),
-                            sql::bigint(kPageStates), sql::bigint(kPageBytes), sql::bytea(prefix)}};
+  sql::Statement statement{
+      kScanSupervisor,
+      {key_after(cursor), sql::bytea(external_form(Term())), sql::bigint(kPageStates),
+       sql::bigint(kPageBytes), sql::bytea(prefix), sql::boolean(contents == Contents::if_marked)}};
   const auto conclude = [prefix](ProcessContext&, const postgres::Outcome& outcome) {
     return states_in(prefix, outcome);
   };

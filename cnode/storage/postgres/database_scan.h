@@ -11,7 +11,8 @@ class DatabaseScan final : public StateScan {
  public:
   explicit DatabaseScan(postgres::Session& scans) : scans_(scans) {}
 
-  void read(ProcessContext&, const Term& supervisor, const Term& cursor, StoreAnswer) override;
+  void read(ProcessContext&, const Term& supervisor, const Term& cursor, Contents,
+            StoreAnswer) override;
   void list_owners(ProcessContext&, const Wanted&, const Term& cursor, StoreAnswer) override;
 
  private:

@@ -323,6 +323,8 @@ const ServerLedger::Write* ServerLedger::take_write(WallMs now) {
   effects_.writing = std::exchange(effects_.waiting, 0);
   writing_ = std::exchange(waiting_, {});
   move_edits_to(edits);
+  // A listing of ids does not look for the mark in splices.
+  if (requests_.is_deleted()) splicer_ = {};
   sent_ = std::make_unique<Write>(Write{{splicer_.save(record), std::move(edits)}, size});
   return sent_.get();
 }

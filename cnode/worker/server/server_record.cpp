@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "cluster/member/deletion_mark.h"
 #include "otp/term/answer.h"
 #include "supervisorring/external_format.h"
 
@@ -13,7 +14,7 @@ struct RecordField {
   static constexpr std::size_t kFormat = 1, kVersion = 2, kState = 3, kHorizon = 4, kEntries = 5,
                                kSideRows = 6;
 };
-constexpr const char *kRecordTag = "$server", *kDeletedMark = "$deleted", *kRowsMark = "$rows";
+constexpr const char *kRecordTag = "$server", *kRowsMark = "$rows";
 
 Term format_term(ServerRecord::Format format) { return integer(static_cast<int>(format)); }
 
@@ -93,10 +94,6 @@ std::optional<ServerRecord> ServerRecord::from(const Term& term) {
   if (format != format_term(Format::plain) && format != format_term(Format::with_rows))
     return std::nullopt;
   return ServerRecord(term);
-}
-
-bool ServerRecord::may_be_deleted(BytesView encoded) {
-  return encoded.find(kDeletedMark) != BytesView::npos;
 }
 
 const Term& ServerRecord::version() const { return term_[RecordField::kVersion]; }

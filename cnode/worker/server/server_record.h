@@ -65,8 +65,6 @@ class ServerRecord {
   };
   // Puts a record together from its encoded parts, so that the state is not encoded again.
   static Encoded encode(Format, const Snapshot&, BytesView requests);
-  // A search of the bytes spares nearly all records their decoding.
-  static bool may_be_deleted(BytesView encoded);
 
   const Term& version() const;
   const Term& state() const;

@@ -53,6 +53,10 @@ class StatesOnDisk : public ::testing::Test {
     for (;; std::this_thread::yield())
       if (const auto result = file->verify(); result != store::Soundness::unknown) return result;
   }
+  std::size_t version() const {
+    sqlite::Connection reader(directory.path("states.db"), SQLITE_OPEN_READONLY, "the file");
+    return sqlite::number_of(reader, "PRAGMA user_version");
+  }
   void copy_fixture(const char* name) {
     fs::copy_file(fs::path(test_paths::kTestDir) / "golden" / name / "states.db",
                   directory.path("states.db"));
@@ -242,6 +246,38 @@ TEST_F(StatesOnDisk, TakeNoMoreBytesPerSaveAfterManyWritersHaveLeft) {
   };
   const auto at_first = bytes_of_a_save(0);
   EXPECT_EQ(bytes_of_a_save(3'650), at_first);
+}
+
+TEST_F(StatesOnDisk, KeepTheRowsOfALongIdInVersion5) {
+  const Term id = binary(std::string(300, 'i'));
+  for (const char* const fixture : {"states-4-long-id", "states-5"}) {
+    close();
+    fs::remove(directory.path("states.db"));
+    copy_fixture(fixture);
+    open();
+    replica->step({});
+    open();
+
+    EXPECT_EQ(version(), 5u);
+    EXPECT_EQ(get(id), binary(std::string(2'000, 's')));
+    const auto due = replica->due(store::DueTime{9}, {}, 9).value();
+    ASSERT_EQ(due.size(), 1u) << fixture;
+    EXPECT_EQ(replica->owner_of(due[0].key), key(id));
+  }
+}
+
+// Release 0.7 would not find those rows, and can open any other file after a rollback.
+TEST_F(StatesOnDisk, GetVersion5WithTheFirstRowOfALongId) {
+  const Term id = binary(std::string(300, 'i'));
+  open();
+  put(integer(1), atom("state"), {{}, {{"k1", {}, "x"}}});
+  put(id, atom("state"));
+  open();
+  EXPECT_EQ(version(), 4u);
+
+  put(id, atom("state"), {{}, {{"k1", {}, "x"}}});
+  replica->flush();
+  EXPECT_EQ(version(), 5u);
 }
 
 TEST_F(StatesOnDisk, OfVersion4OpenWithTheirJournal) {

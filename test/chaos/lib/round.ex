@@ -15,7 +15,7 @@ defmodule Chaos.Round do
   @graceful_deploys [:roll, :rename, :blue_green, :scale_up, :scale_down, :job]
   @abrupt_deploys [:spot, :reschedule, :comeback]
   @deploys @graceful_deploys ++ @abrupt_deploys
-  @harmless [:backup, :hang_client, :hang_callbacks, :dead_target, :slow_replies]
+  @harmless [:backup, :hang_client, :hang_callbacks, :dead_target, :slow_replies, :burst]
   @healthy [:join, :drain, :stop, :upgrade, :replace | @graceful_deploys] ++ @harmless
   @disk_faults [:lag_disk, :hang_disk, :no_space, :failed_syncs]
 

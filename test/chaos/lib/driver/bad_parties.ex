@@ -8,9 +8,11 @@ defmodule Chaos.BadParties do
   # This is more than a member delivers at once.
   @hanging_handlers 1000
   @most_deaths 5
+  # This is more than a node activates at once.
+  @burst_ids 2000
 
   @spec types() :: [atom()]
-  def types, do: [:hang_client, :hang_callbacks, :dead_target, :poison, :slow_replies]
+  def types, do: [:hang_client, :hang_callbacks, :dead_target, :poison, :slow_replies, :burst]
 
   @spec inject(map(), map()) :: term()
   def inject(plan, %{type: :hang_client, members: [client]}), do: HungClient.hang(plan, client)
@@ -37,6 +39,20 @@ defmodule Chaos.BadParties do
       end
 
     Process.put(:slow_callers, callers)
+  end
+
+  def inject(_plan, %{type: :burst, members: [member]}) do
+    Cluster.call(:a, Chaos.Pulse, :broadcast, [@burst_ids])
+    large = {:pad, String.duplicate("x", 1_000_000)}
+    call = &Await.expect(0, "a large call waits", fn -> Chaos.Pulses.call(:a, &1, large) end)
+
+    ids(member, :large, 30)
+    |> Enum.map(&Task.async(fn -> call.(&1) end))
+    |> Task.await_many(:infinity)
+
+    Await.within(30_000, "each cast of a burst arrives", fn ->
+      with @burst_ids <- length(Path.wildcard("pulses/0-*")), do: :ok
+    end)
   end
 
   # Ever smaller messages leave no room in the backlog of the member's pulse.

@@ -8,6 +8,11 @@ defmodule Chaos.Pulse do
   alias Chaos.{Journal, Member}
   alias Supervisorring.Server
 
+  def broadcast(count) do
+    for number <- 1..count,
+        do: Supervisorring.cast(Pulses, {:burst, number}, {:beat, 0, number, 1}, wait: false)
+  end
+
   def init(_id), do: {:ok, %{ticks: 0, saves: 0}}
 
   def activate(id, counts) do

@@ -16,7 +16,7 @@ test test-all test-extra test-releases check lint-new: \
   release-binaries static-arm64 app-package-arm64 test-platforms test-arm64 test-macos \
   test test-all test-extra tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim \
-  clean uptime help configure-tests prepare-tests docs-tools
+  clean uptime volume help configure-tests prepare-tests docs-tools
 
 ##@ Build
 
@@ -271,6 +271,12 @@ uptime: setup erl ## check that routine work leaves nothing behind
 	@for suite in uptime_SUITE $$([ ! -d _build/otp/29 ] || echo uptime_SUITE-29); do \
 	  CHEAP=$(or $(CHEAP),100000) COSTLY=$(or $(COSTLY),1000) test/ct/suite.sh $$suite && \
 	  cat _build/test/logs/$$suite/output || exit 1; done
+
+# make volume VOLUME=table measures instead.
+volume: setup erl ## check each operation on servers whose rows fill the limits
+	@test/releases/build.sh && test/ct/compile.sh volume_SUITE
+	@VOLUME=$(or $(VOLUME),limits) test/ct/suite.sh volume_SUITE
+	@cat _build/test/logs/volume_SUITE/output
 
 # All rows, or make bench ROWS="saves idle"; test/bench/run.sh names them.
 bench: setup erl configure-tests ## run the benchmarks, or ROWS of them

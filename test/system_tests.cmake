@@ -97,7 +97,7 @@ endforeach()
 # The longest of the main suites would otherwise run alone at the end.
 set_tests_properties(mixed_SUITE messages_SUITE PROPERTIES COST 500)
 set_property(TEST twin_SUITE APPEND PROPERTY FIXTURES_REQUIRED clients)
-set_property(TEST removal_SUITE rows_SUITE runbook_SUITE
+set_property(TEST removal_SUITE rows_SUITE runbook_SUITE volume_SUITE
   APPEND PROPERTY FIXTURES_REQUIRED last_release)
 # `make uptime` also runs it with PostgreSQL.
 set_tests_properties(uptime_SUITE PROPERTIES ENVIRONMENT STORE=embedded)
@@ -155,6 +155,7 @@ sr_chaos_test(chaos_supervisor_more chaos EXTRA WITH CLASS=supervisor SEED=3 SEE
 sr_chaos_test(chaos_newcomers chaos LONG WITH CLASS=newcomers SEED=1 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_newcomers_more chaos EXTRA WITH CLASS=newcomers SEED=3 SEEDS=6 JOBS=2)
 sr_chaos_test(chaos_isolation chaos LONG WITH CLASS=isolation SEED=1)
+sr_chaos_test(chaos_burst chaos EXTRA WITH CLASS=isolation EVENTS=burst SEED=1)
 sr_chaos_test(chaos_slow_replies chaos EXTRA WITH CLASS=isolation EVENTS=slow_replies SEED=1)
 sr_chaos_test(chaos_deadly_activation chaos EXTRA WITH CLASS=isolation EVENTS=poison SEED=101)
 sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824)

@@ -1,7 +1,7 @@
 %% Members of this checkout or of the last release.
 -module(release_kit).
 
--export([with_last/1, c_node/4, beam/3]).
+-export([with_last/1, c_node/4, beam/3, boot/4]).
 
 %% Gives the function the root of that release, or skips the case.
 with_last(Fun) ->
@@ -22,11 +22,16 @@ c_node(Root, Name, Sup, Join) ->
 
 %% Starts a BEAM with the application and the program below that root.
 beam(Root, Name, Join) ->
+    Beam = boot(Root, Name, [], #{join => [Join]}),
+    eventually:eventually(Beam, fun ring_cluster:is_ready/0, true, 30000),
+    Beam.
+
+%% The same without waiting, since a member of a new quorum is not ready before the others run.
+boot(Root, Name, Connected, Env) ->
     Beam = ring_cluster:start_beam(Name),
     ring_cluster:in(Beam, fun() ->
+        [true = net_kernel:connect_node(Node) || #{node := Node} <- Connected],
         true = code:replace_path(supervisorring, Root ++ "/_build/default/lib/supervisorring/ebin")
     end),
-    Env = #{program => Root ++ "/priv/ringnode", join => [Join]},
-    {ok, _} = ring_cluster:start_application(Beam, Env),
-    eventually:eventually(Beam, fun ring_cluster:is_ready/0, true, 30000),
+    {ok, _} = ring_cluster:start_application(Beam, Env#{program => Root ++ "/priv/ringnode"}),
     Beam.

@@ -1,7 +1,8 @@
 %% The row `rows', for bench.erl: a server with 100,000 rows of 300 bytes beside one with 100, on
 %% three members with each store. The requests come from the server's own member.
 %%
-%% An append also deletes the oldest row, so that both servers keep their sizes.
+%% An append also deletes the oldest row, so that both servers keep their sizes. If EARLIER names
+%% a built checkout, that release takes part.
 -module(bench_rows).
 -behaviour(supervisorring_server).
 
@@ -20,27 +21,35 @@
 rows() -> [{"rows", fun both_stores/1}].
 
 both_stores(Dir) ->
-    compare("the embedded store", Dir, [{sync, true}]),
+    compare("the embedded store", Dir, fun(_Ring) -> [{sync, true}] end),
     bench_servers:with_postgres(Dir, fun(Settings, _Psql) ->
-        compare("PostgreSQL", Dir, Settings)
+        compare("PostgreSQL", Dir, fun(Ring) -> [{store_schema, "ring_" ++ Ring} | Settings] end)
     end).
 
 compare(Store, Dir, Settings) ->
-    [{_, Release} | _] = bench_quorum:releases(),
-    Members = bench_quorum:ring(Dir, Release, Settings, 3),
-    [First | _] = Nodes = bench_quorum:nodes_of(Members),
-    _ = [erpc:call(Node, ?MODULE, supervise, []) || Node <- Nodes],
-    Owner = fun(Id) -> erpc:call(First, supervisorring, find, [?SUP, Id]) end,
-    bench:await(fun() -> length(lists:usort(lists:map(Owner, lists:seq(1, 64)))) =:= 3 end),
-
     Ids = [bench:scaled(100000), 100],
-    _ = [erpc:call(First, ?MODULE, fill, [Id]) || Id <- Ids],
+    Rings = [{Name, ring(Dir, Release, Settings(integer_to_list(Number)), Ids)}
+             || {Number, {Name, Release}} <- lists:enumerate(bench_quorum:releases())],
+    Measure = fun({First, Id}) -> erpc:call(owner(First, Id), ?MODULE, measure, [Id]) end,
     bench_quorum:compare(["a server with rows in ", Store],
                          ["an append, us", "the last 50 rows, us", "an activation, us",
                           "bytes of its processes"],
-                         [{io_lib:format("~b rows", [Id]), Id} || Id <- Ids],
-                         fun(Id) -> erpc:call(Owner(Id), ?MODULE, measure, [Id]) end),
-    bench_quorum:stop(Members).
+                         [{io_lib:format("~b, ~s", [Id, Name]), {First, Id}}
+                          || {Name, [{_, First} | _]} <- Rings, Id <- Ids],
+                         Measure),
+    lists:foreach(fun({_, Members}) -> bench_quorum:stop(Members) end, Rings).
+
+ring(Dir, Release, Settings, Ids) ->
+    Members = bench_quorum:ring(Dir, Release, Settings, 3),
+    [First | _] = Nodes = bench_quorum:nodes_of(Members),
+    _ = [erpc:call(Node, ?MODULE, supervise, []) || Node <- Nodes],
+    Owners = fun() -> lists:usort([owner(First, Id) || Id <- lists:seq(1, 64)]) end,
+    bench:await(fun() -> length(Owners()) =:= 3 end),
+
+    _ = [erpc:call(First, ?MODULE, fill, [Id]) || Id <- Ids],
+    Members.
+
+owner(Member, Id) -> erpc:call(Member, supervisorring, find, [?SUP, Id]).
 
 %% On a member
 

@@ -15,16 +15,21 @@
 %% That is half a gigabyte of messages of 5 kB.
 -define(MAX_JOBS, 100000).
 
-%% Runs the job after the earlier ones with that key. A full queue drops it.
+%% Runs the job after the earlier ones with that key. A full queue drops it, unless it is a send.
 -spec run(Key :: term(), Job :: fun(() -> term())) -> ok.
 run(Key, Job) ->
-    try unfinished(Key) < ?MAX_JOBS andalso acquire(Key, fun work/1) of
+    try has_room(Key) andalso acquire(Key, fun work/1) of
         false -> ok;
         Helper -> Helper ! {?MODULE, Job}, ok
     catch
         %% In a full process table, the owner had better wait than crash.
         error:system_limit -> _ = Job(), ok
     end.
+
+%% A gap in a stream of messages would go unnoticed. Instead the port program suspends the children
+%% that fill this queue, and all other senders only answer requests or have a window.
+has_room({send, _Node}) -> true;
+has_room(Key) -> unfinished(Key) < ?MAX_JOBS.
 
 -spec work(counter()) -> ok.
 work(Counter) ->

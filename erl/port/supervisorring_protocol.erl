@@ -28,7 +28,7 @@
 
 %% supervisorring_orders executes these. `Self' is the relay or proxy that acts.
 -type process_command() ::
-        {send | send_noconnect, destination(), Message :: term()}
+        {send | send_noconnect, destination(), Message :: term()} | {confirm_sent, node()}
       | {monitor, token(), destination()} | {demonitor, token()}
       | {link | unlink, Self :: pid(), pid()}
       | {exit_signal, Self :: pid() | none, To :: pid(), Reason :: term()}
@@ -81,7 +81,7 @@
       | {exit, Self :: pid(), From :: pid() | port(), Reason :: term()}
       | {proxy_exit, Proxy :: pid(), Proxy :: pid(), Reason :: term()}
       | {down, token(), pid() | {atom(), node()}, Reason :: term()}
-      | {called, token(), {ok | error, term()}}
+      | {called, token(), {ok | error, term()}} | {sent, node()}
       | {nodeup, node()} | {nodedown, node(), Why :: binary()} | supervisorring_resources:report()
       | {request, reference(), Function :: atom(), Args :: [term()]}
       | {leave, Forget :: boolean(), HandOverMs :: non_neg_integer()}

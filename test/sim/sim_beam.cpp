@@ -274,6 +274,8 @@ class BeamPort : public Process {
       if (order[2].is_tuple() && order[2].size() >= 2) end_request(order[2][0]);
       if (what == "send") context.send(order[1], order[2]);
       else context.send_noconnect(order[1], order[2]);
+    } else if (what == "confirm_sent") {
+      input(context, tuple(atom("sent"), order[1]));
     } else if (what == "monitor") {
       program_->monitors.emplace(context.monitor(order[2]), order[1]);
     } else if (what == "demonitor") {

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <vector>
 
@@ -22,26 +23,29 @@ class Congestion {
     ProcessEntry* const entry = sender.is_pid() ? processes_.find_pid(sender) : nullptr;
     if (entry == nullptr || !entry->process->sends_alone()) return;
     std::vector<ConnectionId>& connections = held_[sender];
-    entry->process->set_congested(true);
     if (std::ranges::count(connections, connection) == 0) connections.push_back(connection);
+    entry->process->set_congested(cause_of(connections));
   }
 
   // Releases the senders to this connection for which `is_clear(sender)` holds.
   template <class IsClear>
   void release(ConnectionId connection, IsClear is_clear) {
     for (auto held = held_.begin(); held != held_.end();) {
-      if (is_clear(held->first)) std::erase(held->second, connection);
-      if (!held->second.empty()) {
-        ++held;
-        continue;
-      }
-      if (ProcessEntry* const entry = processes_.find_pid(held->first))
-        entry->process->set_congested(false);
-      held = held_.erase(held);
+      auto& [sender, connections] = *held;
+      const bool is_released = is_clear(sender) && std::erase(connections, connection) > 0;
+      if (ProcessEntry* const entry = is_released ? processes_.find_pid(sender) : nullptr)
+        entry->process->set_congested(cause_of(connections));
+      held = connections.empty() ? held_.erase(held) : std::next(held);
     }
   }
 
  private:
+  static Process::Congested cause_of(const std::vector<ConnectionId>& connections) {
+    if (connections.empty()) return Process::Congested::no;
+    return std::ranges::count(connections, kPortConnection) > 0 ? Process::Congested::by_port
+                                                                : Process::Congested::by_peer;
+  }
+
   ProcessTable& processes_;
   std::map<Term, std::vector<ConnectionId>, Precedes> held_;
 };

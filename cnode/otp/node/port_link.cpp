@@ -48,12 +48,29 @@ void PortLink::log(LogLevel level, const std::string& text) {
 void PortLink::send(const Term& from, const Term& to, const Term& message, Connect connect) {
   const std::size_t before = orders_.size();
   order(tuple(connect == Connect::yes ? kSend : kSendNoconnect, to, message));
+  const std::size_t bytes = orders_.size() - before;
+  count_backlog(from, to, bytes);
+
   // The BEAM would take the time that a child's burst needs to arrive in one frame for silence.
-  if (orders_.size() - before > kFragment) {
+  if (bytes > kFragment) {
     const ProcessEntry* const sender = kernel_.processes.find_pid(from);
     if (sender != nullptr && sender->bound == ProcessEntry::Bound::proxy) end_frame();
   }
   if (unwritten_ + output_.size() > kBusyLane) kernel_.congestion.hold(kPortConnection, from);
+}
+
+void PortLink::count_backlog(const Term& from, const Term& to, std::size_t bytes) {
+  if (!to.is_pid() && !to.is_tuple(2)) return;
+  const Term node = to.is_pid() ? to.node() : to[1];
+  if (!connected_.contains(node)) return;
+
+  const auto [asks, congested] = backlogs_.add(node, bytes);
+  if (asks) order(tuple(atom("confirm_sent"), node));
+  if (congested) kernel_.congestion.hold(*congested, from);
+}
+
+void PortLink::release_senders(std::optional<ConnectionId> connection) {
+  if (connection) kernel_.congestion.release(*connection, [](const Term&) { return true; });
 }
 
 void PortLink::link(const Term& self, const Term& pid) { order(tuple(atom("link"), self, pid)); }
@@ -157,8 +174,7 @@ void PortLink::handle_bytes(BytesView bytes) {
 
 void PortLink::handle_written(std::size_t count) {
   unwritten_ -= std::min(count, unwritten_);
-  if (unwritten_ <= kBusyLane / 2)
-    kernel_.congestion.release(kPortConnection, [](const Term&) { return true; });
+  if (unwritten_ <= kBusyLane / 2) release_senders(kPortConnection);
 }
 
 void PortLink::refuse(const std::string& line) {
@@ -209,6 +225,7 @@ void PortLink::handle_input(const Term& input) {
     return kernel_.step();
   }
   if (input.is_tagged("called", 3)) return handle_called(input[1], input[2]);
+  if (input.is_tagged("sent", 2)) return release_senders(backlogs_.confirm(input[1]));
   if (input.is_tagged("nodeup", 2) && input[1].is_atom()) return handle_node(input[1], true);
   if (input.is_tagged("nodedown", 3) && input[1].is_atom()) return handle_node(input[1], false);
   if (!input.is_tuple() || input.size() == 0 || !input[0].is_atom() || !handler_)
@@ -260,7 +277,10 @@ void PortLink::handle_called(const Term& id, const Term& result) {
 void PortLink::handle_node(const Term& node, bool up) {
   if (node == kernel_.identity.node()) return;
   if (up && !connected_.insert(node).second) return;
-  if (!up) connected_.erase(node);
+  if (!up) {
+    connected_.erase(node);
+    release_senders(backlogs_.forget(node));
+  }
   kernel_.signals.tell_node_monitors(tuple(atom(up ? "nodeup" : "nodedown"), node));
 }
 

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "otp/dist/frame.h"
+#include "otp/node/beam_backlogs.h"
 #include "otp/node/connections.h"
 #include "otp/node/log_limit.h"
 #include "otp/node/process_table.h"
@@ -71,6 +72,8 @@ class PortLink {
 
  private:
   void end_frame();
+  void count_backlog(const Term& from, const Term& to, std::size_t bytes);
+  void release_senders(std::optional<ConnectionId>);
   void handle_frame(BytesView body);
   void handle_undecodable(BytesView frame, const std::string& error);
   void handle_input(const Term& input);
@@ -90,6 +93,7 @@ class PortLink {
   Bytes orders_;               // of the next frame: their external terms
   std::uint32_t count_ = 0;
   std::unordered_set<Term> connected_;
+  BeamBacklogs backlogs_;
   std::unordered_map<RefKey, PidNumber> monitors_;
   std::unordered_set<RefKey> calls_;         // under way
   std::deque<std::pair<Term, Term>> early_;  // pid, message; see kMaxEarlyMessages

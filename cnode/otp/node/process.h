@@ -6,6 +6,7 @@
 // (native_child.h).
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -38,7 +39,8 @@ class Process {
   // True: other processes' messages may overtake its large ones. The rest share one order.
   virtual bool sends_alone() const { return false; }
   // What it has sent is piling up, or no longer is. Only such a process is told.
-  virtual void set_congested(bool congested) { (void)congested; }
+  enum class Congested : std::uint8_t { no, by_peer, by_port };
+  virtual void set_congested(Congested) {}
   // The code of a C++ child has results (worker_pool.h).
   virtual void worker_ready(ProcessContext&) {}
   // Last. The process may still send, but not spawn, link or monitor. Then links and monitors are

@@ -103,12 +103,12 @@ void NativeChild::started(ProcessContext& context) {
 
 // A caller that does not read its replies must not hold up the others, and neither must a peer hold
 // up a handoff. Streams have backpressure of their own.
-void NativeChild::set_congested(bool congested) {
-  if (congested && sends_unasked_ && phase_ == Phase::running)
-    strand_->mailbox().block(Mailbox::congested);
-  if (congested) return void(port_is_full_ = has_proxy_);
-  strand_->unblock(Mailbox::congested);
-  if (std::exchange(port_is_full_, false)) runtime_.home->pool.add_ready(strand_->pid());
+void NativeChild::set_congested(Congested cause) {
+  if (cause == Congested::no) strand_->unblock(Mailbox::congested);
+  else if (sends_unasked_ && phase_ == Phase::running) strand_->mailbox().block(Mailbox::congested);
+
+  const bool was_full = std::exchange(port_is_full_, has_proxy_ && cause == Congested::by_port);
+  if (was_full && !port_is_full_) runtime_.home->pool.add_ready(strand_->pid());
 }
 
 void NativeChild::ended(ProcessContext& context, const Term& reason) {

@@ -68,7 +68,7 @@ class NativeChild : public MailboxProcess {
   Term dictionary() const override;
   // What it forwards has to arrive before the news that the handoff is over.
   bool sends_alone() const override { return phase_ != Phase::forwarding; }
-  void set_congested(bool congested) override;
+  void set_congested(Congested) override;
   bool handles_system_messages() const override { return true; }
   void worker_ready(ProcessContext&) override;
   void ended(ProcessContext&, const Term& reason) override;

@@ -10,11 +10,11 @@
 suite() -> [{timetrap, {seconds, 90}}].
 
 all() ->
-    [{group, c_node}, {group, beside_a_beam}, a_message_over_the_limit_fails_alone,
-     a_peer_that_does_not_read_suspends_the_sender].
+    [{group, c_node}, {group, beside_a_beam}, a_message_over_the_limit_fails_alone].
 
 groups() ->
-    Cases = [large_messages_arrive_whole, a_burst_arrives_in_order],
+    Cases = [large_messages_arrive_whole, a_burst_arrives_in_order,
+             a_peer_that_does_not_read_suspends_the_sender, a_burst_waits_for_a_paused_peer],
     [{c_node, Cases}, {beside_a_beam, [a_message_too_large_for_the_port_fails_alone | Cases]}].
 
 init_per_suite(Config) -> engine_kit:init_per_suite(Config).
@@ -51,6 +51,30 @@ a_burst_arrives_in_order(Config) ->
                      [receive {N, <<_:1000000/binary>>} -> N end || _ <- lists:seq(1, 300)]),
         ?assertEqual(alive, gen_server:call(Pid, {echo, alive}))
     end).
+
+%% The sender's BEAM dropped all but 100,000 of the messages that it had to queue.
+a_burst_waits_for_a_paused_peer(Config) ->
+    {Beam, _} = engine_kit:ring(Config, 1, []),
+    Slow = ring_cluster:start_client("slow", [node_name("beam")]),
+    Count = 300000,
+    Collect = fun Loop(Last) ->
+        receive
+            {Next, _} when Next =:= Last + 1 -> Loop(Next);
+            {last, Asker} -> Asker ! {last, Last}, Loop(Last)
+        end
+    end,
+    Pid = in(Beam, fun() -> add(1) end),
+    {Sink, OsPid} = in(Slow, fun() ->
+        alive = gen_server:call(Pid, {echo, alive}),
+        {spawn(fun() -> Collect(0) end), os:getpid()}
+    end),
+
+    ring_cluster:freeze(OsPid),
+    try in(Beam, fun() -> call(1, {burst, Sink, Count, 20}) end)
+    after os:cmd("kill -CONT " ++ OsPid)
+    end,
+    Last = fun() -> Sink ! {last, self()}, receive {last, Number} -> Number end end,
+    eventually:eventually(Slow, Last, Count, 30000).
 
 a_message_over_the_limit_fails_alone(Config) ->
     {Beam, [#{node := Node} = X, Y]} = engine_kit:ring(Config, 2, ["--max-message", "64MiB"]),

@@ -56,6 +56,43 @@ TEST_F(PortLinkTest, BeatsEvery200MsAlsoWhenIdle) {
   EXPECT_EQ(beats, 10);
 }
 
+TEST_F(PortLinkTest, ASenderIsCongestedWhileTheBeamHoldsItsMessagesForAnotherNode) {
+  using Congested = Process::Congested;
+  struct Sender : Process {
+    explicit Sender(Congested& state) : state(state) {}
+    bool sends_alone() const override { return true; }
+    void set_congested(Congested cause) override { state = cause; }
+    void handle_message(ProcessContext& context, const Term& to) override {
+      context.send(to, binary(std::string(kBusyBacklog / 2, 'x')));
+    }
+    Congested& state;
+  };
+  Congested state = Congested::no;
+  start();
+  input("{nodeup, o@h}");
+  run([&](ProcessContext& context) {
+    ASSERT_TRUE(context.spawn(std::make_unique<Sender>(state), SpawnOptions{atom("sender")}));
+  });
+  const auto send_to = [&](const Term& to) {
+    run([&](ProcessContext& context) { context.send(atom("sender"), to); });
+  };
+
+  clear();
+  send_to(remote(7));
+  send_to(pid(900));
+  EXPECT_EQ(state, Congested::no);
+  send_to(remote(7));
+  EXPECT_EQ(state, Congested::by_peer);
+  EXPECT_EQ(orders("confirm_sent").size(), 2u);
+  input("{sent, o@h}");
+  EXPECT_EQ(state, Congested::no);
+
+  send_to(remote(7));
+  EXPECT_EQ(state, Congested::by_peer);
+  input("{nodedown, o@h, <<>>}");
+  EXPECT_EQ(state, Congested::no);
+}
+
 TEST_F(PortLinkTest, ABoundProcessHasTheBeamsPid) {
   start();
   bind("bound", pid(50));

@@ -71,6 +71,10 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
                          NativeRuntime& native, Top top, const DatabaseOptions& database)
     : state_(std::make_shared<SupervisionState>(node, view, workers, native, database)) {
   native.set_beams([all = state_.get()](const Term& id) { return beams_for(*all, id); });
+  native.set_cast_dropped([all = state_.get()](const SupervisedChild& child, Instant now) {
+    if (const SupervisorState* const sup = all->supervisors.find(child.supervisor))
+      sup->servers->failures().calls_failed(child.id, atom("mailbox_full"), 1, now);
+  });
   native.set_claim_epoch([this](ProcessContext& context, const Term& sup, StoreAnswer then) {
     claim_epoch_for_caller(context, *state_, sup, std::move(then));
   });

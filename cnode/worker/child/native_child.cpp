@@ -195,6 +195,7 @@ void NativeChild::refuse(ProcessContext& context, const Term& message) {
   ++rare().dropped;
   if (is_call(message)) context.fail_call(message[1], tuple(atom("mailbox_full"), context.self()));
   const Instant now = context.time().now;
+  if (message.is_tagged("$gen_cast", 2)) runtime_.cast_dropped(strand_->child(), now);
   if (now < rare_->next_full_warning) return;
   rare_->next_full_warning = now + kWarnEvery;
   context.log(LogLevel::warning, describe() + ": mailbox full, " + std::to_string(rare_->dropped) +

@@ -35,6 +35,7 @@ struct NativeRuntime::Impl {
   IsCandidate is_candidate;
   ClaimEpoch claim_epoch;
   Beams beams = [](const Term&) { return std::vector<Term>(); };
+  CastDropped cast_dropped = [](const SupervisedChild&, Instant) {};
   StuckCallbacks callbacks;
   std::size_t running = 0;
   std::unordered_set<Term> heavy;              // pids

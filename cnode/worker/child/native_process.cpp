@@ -103,6 +103,8 @@ void NativeRuntime::set_read_rows(ReadRows read, IsCandidate is_candidate) {
 
 void NativeRuntime::set_claim_epoch(ClaimEpoch claim) { impl_->claim_epoch = std::move(claim); }
 
+void NativeRuntime::set_cast_dropped(CastDropped note) { impl_->cast_dropped = std::move(note); }
+
 void NativeRuntime::set_beams(Beams beams) { impl_->beams = std::move(beams); }
 
 bool NativeRuntime::is_heavy(const Term& pid) const { return impl_->heavy.contains(pid); }

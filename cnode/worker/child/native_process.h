@@ -70,6 +70,9 @@ class NativeRuntime {
   // The same. It claims an epoch for the child.
   using ClaimEpoch = std::function<void(ProcessContext&, const Term& supervisor, StoreAnswer then)>;
   void set_claim_epoch(ClaimEpoch);
+  // The same. It is told of each cast that a full mailbox drops, since the sender is not.
+  using CastDropped = std::function<void(const SupervisedChild&, Instant now)>;
+  void set_cast_dropped(CastDropped);
   // The same. Returns the BEAM members that are up, in the order in which this child asks them.
   using Beams = std::function<std::vector<Term>(const Term& id)>;
   void set_beams(Beams);

@@ -14,7 +14,7 @@ suite() -> [{timetrap, {seconds, 120}}].
 all() ->
     [large_calls_wait_for_the_program, a_flood_is_refused_until_the_program_has_caught_up,
      an_idle_proxy_frees_its_request, a_broadcast_activates_some_ids_at_a_time,
-     casts_that_keep_failing_are_reported].
+     casts_that_keep_failing_are_reported, casts_to_a_full_mailbox_are_reported].
 
 %% C++ children beside a BEAM
 
@@ -76,11 +76,26 @@ casts_that_keep_failing_are_reported(_Config) ->
         ok = sys:suspend(supervisorring_gate),
         eventually(fun() ->
             spawn(fun() -> cast(1, []) end),
-            timer:sleep(200),
-            #{health := #{problems := Problems}} = supervisorring:status(),
-            [Cause || #{cause := calls_failing = Cause} <- Problems]
-        end, [calls_failing], ?MS),
+            are_calls_failing()
+        end, true, ?MS),
         ok = sys:resume(supervisorring_gate)
+    end).
+
+%% The callback blocks its thread until the file exists.
+casts_to_a_full_mailbox_are_reported(_Config) ->
+    File = list_to_binary(filename:join(ring_cluster:dir(), "go_on")),
+    in(member(), fun() ->
+        {ok, Pid} = 'Elixir.Supervisorring':start_link([{name, plain}]),
+        Spec = #{id => 1, start => {scripted_worker, start_link, [{plain, 1}]}},
+        {ok, _} = supervisorring:start_child(plain, Spec),
+        Cast = fun(Steps) -> supervisorring:cast(plain, 1, {run, Steps}) end,
+        Cast([{block, File}]),
+
+        Picture = <<0:10000000/unit:8>>,
+        [Cast([Picture]) || _ <- lists:seq(1, 30)],
+        eventually(fun() -> Cast([Picture]), are_calls_failing() end, true, ?MS),
+        ok = file:write_file(File, ""),
+        unlink(Pid)
     end).
 
 %% Helpers
@@ -90,6 +105,11 @@ member() ->
     A = ring_cluster:start_dropin("a", #{workers => [Library]}),
     server_kit:supervise(A, [{name, cpp}, {on_demand, scripted_worker}]),
     A.
+
+are_calls_failing() ->
+    timer:sleep(200),
+    #{health := #{problems := Problems}} = supervisorring:status(),
+    lists:member(calls_failing, [Cause || #{cause := Cause} <- Problems]).
 
 %% The worker ignores a step that it does not know.
 add(Id, Ballast) -> run(Id, [{add, 1}, {ballast, Ballast}]).

@@ -274,6 +274,7 @@ CompositionConfig SimCluster::configure(const std::string& name,
   // Small enough for a run to have deltas, evictions, collected tombstones and rows in pages.
   composition.store_limits = {.page_records = 64,
                               .page_rows = 8,
+                              .unwritten_pages = 64,  // Else a slow disk takes 300 rows a second.
                               .few_row_bytes = 256,
                               .edit_log_bytes = 100'000,
                               .segment_length = 16,

@@ -46,8 +46,8 @@ class GroupCommit {
   }
   // Tells whether a draft may get its next page. Ordinary writes share a transaction with these.
   bool takes_page() const {
-    constexpr std::size_t kMostUnwritten = 4;
-    return is_down() ? !is_behind_by(0) : table_.branches().unwritten_pages() < kMostUnwritten;
+    if (is_down()) return !is_behind_by(0);
+    return table_.branches().unwritten_pages() < limits_.unwritten_pages;
   }
 
  private:

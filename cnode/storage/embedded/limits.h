@@ -59,6 +59,8 @@ struct Limits {
   std::size_t page_bytes = 256 << 10;
   std::size_t page_records = 1'024;
   std::size_t page_rows = 1'024;
+  // So many pages of drafts may wait for the disk, and delay the other writes of their transaction.
+  std::size_t unwritten_pages = 4;
   // Side rows up to this size cost less to copy than to follow their changes.
   std::size_t few_row_bytes = 4 << 10;
   // The log has at least the last 30,000 rows that have changed.

@@ -39,7 +39,7 @@ main() ->
     {ok, _} = net_kernel:start(Self, #{name_domain => longnames}),
     {ok, Cookie} = file:read_file(filename:join(Dir, "cookie")),
     erlang:set_cookie(binary_to_atom(Cookie)),
-    Rows = [{"calls", fun calls/1}]
+    Rows = [{"calls", fun calls/1}] ++ bench_cnode:rows()
         ++ bench_store:rows() ++ bench_actors:rows() ++ bench_postgres:rows() ++ bench_rows:rows()
         ++ bench_quorum:rows() ++ bench_handlers:rows() ++ bench_timers:rows()
         ++ bench_isolation:rows() ++ bench_lives:rows() ++ bench_children:rows()

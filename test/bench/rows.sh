@@ -4,7 +4,7 @@
 build=$(cd "$1" && pwd)
 shift
 
-beam_rows="calls actor_reads actor_saves pooler database growth checkpoints rows"
+beam_rows="calls cnode actor_reads actor_saves pooler database growth checkpoints rows"
 beam_rows="$beam_rows handlers saves synced megabyte moves bystander fill"
 beam_rows="$beam_rows rewritten transfers idle timers pending isolation"
 beam_rows="$beam_rows first receipts undue supervisors waiting thirty children import distance"
@@ -50,6 +50,8 @@ export BENCH_EBIN="$dir/ebin" BENCH_APPLICATION="$dir/ring.app"
 export BENCH_RINGNODE="$build/cnode/program/cli/ringnode" BENCH_SLOW_SYNC="$dir/slow_sync.so"
 export BENCH_WORKERS="$build/cnode/examples/libcounter.so"
 export BENCH_ACTORS="$build/test/bench/bench_actors"
+export BENCH_ENGINE="$build/test/bench/libbench_engine.so"
+export BENCH_BY_HAND="$build/test/bench/bench_by_hand"
 
 # A limit of 0 stands for none.
 limited() { timeout --foreground --signal KILL "${BENCH_LIMIT_S:-0}" "$@"; }

@@ -364,12 +364,38 @@ class Decoder {
     if (count == 0) return owe(1) ? Step::opened : Step::failed;  // it is what stands as its tail
     const bool at_tail =
         !frames_.empty() && frames_.top().kind == Kind::list && place_ + 1 == frames_.top().end;
-    if (!at_tail) return open(Kind::list, count + 1);
+    if (!at_tail) {
+      const Step step = open(Kind::list, count + 1);
+      if (step == Step::opened) read_leading_floats(count);
+      return step;
+    }
     if (!owe(count + 1)) return Step::failed;
     place_ = make_room(count + 1);
     frames_.top().end = place_ + count + 1;
     ++frames_.top().more_lists;
     return Step::opened;
+  }
+
+  // Long lists are often of floats, which this loop reads several times as fast as read(). It
+  // leaves anything else to that, and so also each error.
+  void read_leading_floats(std::size_t most) {
+    constexpr std::size_t kSize = 1 + sizeof(double);
+    const unsigned char* const first = at_;
+    Term* const terms = place_;
+    most = std::min(most, left() / kSize);
+
+    std::size_t count = 0;
+    for (; count < most && first[count * kSize] == NEW_FLOAT_EXT; ++count) {
+      std::uint64_t bits = 0;
+      std::memcpy(&bits, first + count * kSize + 1, sizeof bits);
+      const auto value = std::bit_cast<double>(big_endian(bits));
+      if (!std::isfinite(value)) break;
+      TermAccess::set_real(terms[count], value);
+    }
+
+    at_ += count * kSize;
+    place_ += count;
+    owed_ -= count;
   }
 
   // A closure's parts are decoded to check them, then dropped: the bytes are what is kept.

@@ -181,7 +181,12 @@ class Encoder {
       return;
     }
     out_.put(LIST_EXT, u32(elements.size()));
-    push(elements.data(), elements.size() + 1);  // the tail stands behind them
+
+    // Long lists are often of floats, which need no dispatch.
+    std::size_t done = 0;
+    for (; done < elements.size() && elements[done].is_real(); ++done)
+      write_float(TermAccess::real(elements[done]));
+    push(elements.data() + done, elements.size() - done + 1);  // the tail stands behind them
   }
 
   void write_bitstring(const Term& bitstring) {

@@ -33,8 +33,10 @@ TermExtent measure(const Term& term) {
   detail::SmallStack<std::span<const Term>, 16> outer;
   std::span<const Term> rest(&term, 1);
   while (!rest.empty() || !outer.empty()) {
+    // Numbers add nothing, and long lists are mostly of those.
+    while (!rest.empty() && !TermAccess::has_node(rest.front())) rest = rest.subspan(1);
     if (rest.empty()) {
-      rest = outer.take();
+      if (!outer.empty()) rest = outer.take();
       continue;
     }
     const Term& next = rest.front();

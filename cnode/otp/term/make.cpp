@@ -15,9 +15,13 @@ using detail::Node;
 
 namespace {
 
-void require(bool holds, const char* what) {
+[[noreturn, gnu::cold, gnu::noinline]] void throw_bad_term(const char* what) {
+  throw BadTerm(what);
+}
+
+[[gnu::always_inline]] inline void require(bool holds, const char* what) {
   if (!holds) [[unlikely]]
-    throw BadTerm(what);
+    throw_bad_term(what);
 }
 
 constexpr std::size_t kMaxSize = 0xFFFF'FFFF;  // what the external format's 32-bit sizes can say

@@ -141,6 +141,11 @@ class TermAccess {
   // REQUIRES: a type with a node.
   static detail::Node* node(const Term& term) noexcept { return term.u_.node; }
   static void make(Term& term, TermType type) noexcept { term.type_ = term.u_.node->type = type; }
+  // REQUIRES: `term` is [], and the value is finite.
+  static void set_real(Term& term, double value) noexcept {
+    term.type_ = TermType::real;
+    term.u_.real = value;
+  }
   static std::int64_t integer(const Term& term) noexcept { return term.u_.integer; }
   static double real(const Term& term) noexcept { return term.u_.real; }
   static bool has_node(const Term& term) noexcept { return term.has_node(); }

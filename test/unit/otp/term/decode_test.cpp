@@ -129,6 +129,18 @@ TEST(TermDecode, FloatsMustBeFinite) {
   EXPECT_EQ(decode_whole(text_float("5.0e-324"))->to_double(), 5.0e-324);
 }
 
+TEST(TermDecode, FloatsAtTheStartOfAListAreReadAndWrittenAsAnyOthers) {
+  for (const char* text : {"[1.5]", "[1.5,-2.0|3.5]", "{[1.5],2.5}", "[1.5,a,2.5,[3.5],4.5]"}) {
+    const Bytes bytes = external_form(*parse_term(text));
+    EXPECT_EQ(to_text(*decode_whole(bytes)), text);
+    for (std::size_t size = 0; size < bytes.size(); ++size)
+      refusal(BytesView(bytes).substr(0, size));
+  }
+
+  const Bytes infinite = external({131, 108, 0, 0, 0, 1, 70, 0x7F, 0xF0, 0, 0, 0, 0, 0, 0, 106});
+  EXPECT_NE(refusal(infinite).find("not finite"), std::string::npos);
+}
+
 TEST(TermDecode, AtomsAreUtf8OfAtMost255Characters) {
   refusal(external({131, 119, 1, 0xE9}));
   refusal(external({131, 119, 3, 0xED, 0xA0, 0x80}));  // a surrogate

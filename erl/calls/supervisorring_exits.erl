@@ -8,8 +8,9 @@
 
 -export([report_before/2, has_exited/1]).
 
-%% A member that takes longer is paused or cut off, and then no exit can have been seen either.
--define(ASK_MS, 1000).
+%% This is more than a round trip between continents. A node that takes longer is overloaded, paused
+%% or cut off, and is not asked again until it answers.
+-define(ASK_MS, 300).
 
 %% Request is a call of the supervisor or of its child manager.
 -spec report_before(supervisorring:sup(), Request :: term()) -> ok.
@@ -32,13 +33,17 @@ report_before(Sup, {Tag, Id})
 report_before(_Sup, _Other) ->
     ok.
 
-%% Asks the node of the process.
+%% Asks the node of the process, and returns false if that is late.
 -spec has_exited(pid()) -> boolean().
 has_exited(Pid) when node(Pid) =:= node() ->
     not is_process_alive(Pid);
 has_exited(Pid) ->
-    case supervisorring_remote:multicall([node(Pid)], erlang, is_process_alive, [Pid], ?ASK_MS) of
+    Node = node(Pid),
+    case supervisorring_liveness:is_late(Node) orelse
+             supervisorring_remote:multicall([Node], erlang, is_process_alive, [Pid], ?ASK_MS) of
+        true -> false;
         [{ok, IsAlive}] -> not IsAlive;
+        [{error, {erpc, timeout}}] -> supervisorring_liveness:missed_answer(Node), false;
         [Failure] -> Failure =:= {error, {erpc, noconnection}}
     end.
 

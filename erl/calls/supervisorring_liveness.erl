@@ -5,6 +5,7 @@
 -module(supervisorring_liveness).
 
 -export([new/0, sweep/0, status/1, is_known_up/1, is_silent_client/1, replied/1, ms_since_reply/1]).
+-export([missed_answer/1, is_late/1]).
 
 %% All but `up' have missed a ping. Another member still counts a `suspect' as up, and has declared
 %% one that is `down' so. No member has said anything about one that is `silent'.
@@ -18,6 +19,7 @@
 -define(REPLIES, supervisorring_liveness_replies).
 
 %% Creates the tables of {Node, Status, NextProbe, ValidUntil} and {Node, RepliedAt} for the caller.
+%% The second one also has {{late, Node}, Pinger}.
 -spec new() -> ok.
 new() ->
     ?MODULE = ets:new(?MODULE, [named_table, public]),
@@ -41,6 +43,23 @@ replied(Node) ->
 ms_since_reply(Node) ->
     try now_ms() - ets:lookup_element(?REPLIES, Node, 2)
     catch error:badarg -> infinity
+    end.
+
+%% The node has not answered in time, and is late until it answers a ping or its connection closes.
+-spec missed_answer(node()) -> ok.
+missed_answer(Node) ->
+    Ping = fun() -> try erpc:call(Node, erlang, node, []) catch _:_ -> Node end end,
+    try ets:insert(?REPLIES, {{late, Node}, spawn_opt(Ping, [{priority, high}])}) of true -> ok
+    catch error:Reason when Reason =:= badarg; Reason =:= system_limit -> ok
+    end.
+
+-spec is_late(node()) -> boolean().
+is_late(Node) ->
+    try ets:lookup(?REPLIES, {late, Node}) of
+        [{_, Pinger}] -> is_process_alive(Pinger);
+        [] -> false
+    catch
+        error:badarg -> false
     end.
 
 %% Returns at once what is known about that member. One that is leaving is still in the view.

@@ -33,10 +33,17 @@ found(Node, Sup, Id, Timeout) ->
 %% The location cache may hear of an exit later than the caller, so its pid is checked.
 -spec whereis(supervisorring:sup(), supervisorring:id()) -> pid() | undefined.
 whereis(Sup, Id) ->
-    Pid = whereis_name({Sup, Id}),
-    case is_pid(Pid) andalso supervisorring_exits:has_exited(Pid) of
-        true -> ask(whereis, [Sup, Id]);
-        false -> Pid
+    case whereis_name({Sup, Id}) of
+        Pid when is_pid(Pid) -> unless_exited(Sup, Id, Pid);
+        None -> None
+    end.
+
+unless_exited(Sup, Id, Pid) ->
+    case {supervisorring_exits:has_exited(Pid), supervisorring_liveness:is_late(node(Pid))} of
+        {true, _} -> ask(whereis, [Sup, Id]);
+        %% The cache may have caught up during the wait for that node.
+        {false, true} -> whereis_name({Sup, Id});
+        {false, false} -> Pid
     end.
 
 %% A request to a `via' name cannot afford that round trip.

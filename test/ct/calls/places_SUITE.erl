@@ -19,7 +19,7 @@ suite() -> [{timetrap, {seconds, 60}}].
 all() ->
     [one_that_was_called_is_known, one_that_was_looked_up_is_known,
      a_restarted_one_is_found_anew, it_moves_when_its_callers_are_gone,
-     a_named_one_comes_to_a_node_that_calls_it].
+     a_named_one_comes_to_a_node_that_calls_it, a_paused_node_is_asked_only_once].
 
 %% One runs all children, Two calls them, and so does a client.
 init_per_testcase(_Case, Config) ->
@@ -104,6 +104,30 @@ a_named_one_comes_to_a_node_that_calls_it(Config) ->
     end,
     eventually(Two, Homes, [ring_cluster:node_name("known3")], 20000),
     in(Two, fun() -> [supervisorring:call(?NAMED, Id, increment) || Id <- Ids] end).
+
+%% Each whereis/2 waited a second for the node.
+a_paused_node_is_asked_only_once(Config) ->
+    #{one := #{node := Node} = One, client := Client} = maps:from_list(Config),
+    [Id | _] = ?IDS,
+    [Old | _] = Pids = [known(Client, Each) || Each <- ?IDS],
+    OsPid = in(One, fun os:getpid/0),
+    ring_cluster:freeze(OsPid),
+    in(Client, fun() ->
+        Ask = {supervisorring_remote, multicall, 5},
+        1 = erlang:trace_pattern(Ask, true, [call_count]),
+        ?assertEqual(Pids, [supervisorring:whereis(?SUP, Each) || Each <- ?IDS]),
+        ?assertEqual({call_count, 1}, erlang:trace_info(Ask, call_count))
+    end),
+
+    "" = os:cmd("kill -CONT " ++ OsPid),
+    in(Client, fun() ->
+        eventually(fun() -> supervisorring_liveness:is_late(Node) end, false, 5000),
+        ok = sys:suspend(supervisorring_places),
+        Monitor = monitor(process, Old),
+        exit(Old, kill),
+        receive {'DOWN', Monitor, process, Old, killed} -> ok end,
+        ?assertNotEqual(Old, supervisorring:whereis(?SUP, Id))
+    end).
 
 start_named(Id) ->
     Name = {via, supervisorring, {?NAMED, Id}},

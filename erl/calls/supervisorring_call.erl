@@ -15,7 +15,8 @@
 
 -export([call/4, cast/3, cast_async/3, send/2, place/2, place_of/1, may_repeat/2, relay/1]).
 
--define(FIRST_PAUSE_MS, 10).
+%% A restart takes about as long as one attempt, and less than the shortest sleep. So the pauses
+%% between attempts are 0, 1, 3, 7 and so on.
 -define(LAST_PAUSE_MS, 200).
 %% A child that is named, and neither runs nor waits for anything, may be about to be placed.
 -define(NO_SIGN_OF_LIFE_MS, 2000).
@@ -24,6 +25,7 @@
 -define(CAST_IN_CALLER_MS, 5000).
 %% Two gates may each name the other for the moment that a message takes.
 -define(HOPS_AT_ONCE, 3).
+-define(HOPS_PAUSE_MS, 10).
 
 %% Where requests for a child go: the gate of a member, a process, or nowhere yet. `unknown': to
 %% the process, if its member does not say more about itself.
@@ -34,7 +36,7 @@
         {sup :: supervisorring:sup(), id :: supervisorring:id(),
          what :: {call | cast | late, term()},
          until :: supervisorring_deadline:t(),
-         pause = ?FIRST_PAUSE_MS :: pos_integer(),
+         pause = 0 :: non_neg_integer(),
          hops = 0 :: non_neg_integer(),
          %% A client guesses the owner only once, since the guess may be why it has to try again.
          guess = allowed :: allowed | made | over,
@@ -423,7 +425,7 @@ cast_at_gate(Node, #request{sup = Sup, id = Id, what = {_, Message}} = Request, 
 sent_on({at, Node}, #request{hops = Hops} = Request) when Hops < ?HOPS_AT_ONCE ->
     go({gate, Node}, Request#request{hops = Hops + 1});
 sent_on({at, _Node}, Request) ->
-    again(Request#request{hops = 0, pause = ?FIRST_PAUSE_MS});
+    again(Request#request{hops = 0, pause = ?HOPS_PAUSE_MS});
 sent_on({pid, Pid}, Request) ->
     go({pid, Pid}, Request);
 sent_on(none, #request{sup = Sup} = Request) ->
@@ -518,7 +520,7 @@ pause(#request{pause = Pause} = Request) ->
             exit({timeout, {supervisorring, call, []}});
         Left ->
             timer:sleep(min(Pause, Left)),
-            Request#request{pause = min(2 * Pause, ?LAST_PAUSE_MS)}
+            Request#request{pause = min(2 * Pause + 1, ?LAST_PAUSE_MS)}
     end.
 
 %% What the owner says of a child that does not run. An owner that cannot be asked may be on its

@@ -8,7 +8,7 @@
 -compile({no_auto_import, [monitor/2, demonitor/1]}).
 
 -export([send/3, cast/2, reply/2, after_sent/2, is_send_queue/1, send_unordered/2]).
--export([multicall/5, monitor/2, demonitor/1, node_of/1]).
+-export([multicall/5, monitor/2, demonitor/1, send_behind/3, node_of/1]).
 
 -type destination() :: pid() | reference() | atom() | {atom(), node()}.
 -type monitor() :: reference() | {Helper :: pid(), reference()}.
@@ -110,6 +110,11 @@ monitor(Target, Tag) ->
 demonitor({Helper, Ref}) -> Helper ! {demonitor, Ref}, ok;
 demonitor(Monitor) -> erlang:demonitor(Monitor, [flush]), ok.
 
+%% The message reaches the monitored process's node after the monitor, or not at all.
+-spec send_behind(monitor(), destination(), Message :: term()) -> ok.
+send_behind({Helper, Ref}, To, Message) -> Helper ! {send, Ref, To, Message}, ok;
+send_behind(_OwnMonitor, _To, _Message) -> ok.
+
 start_watching(Owner, Counter) ->
     _ = process_flag(priority, high),
     _ = erlang:monitor(process, Owner),
@@ -120,6 +125,9 @@ watch(Owner, Counter, Monitors) ->
         {monitor, Ref, Target, Tag} ->
             Monitor = erlang:monitor(process, Target, [{tag, {Ref, Tag}}]),
             watch(Owner, Counter, Monitors#{Ref => Monitor});
+        {send, Ref, To, Message} when is_map_key(Ref, Monitors) ->
+            _ = erlang:send(To, Message, [noconnect]),
+            watch(Owner, Counter, Monitors);
         {demonitor, Ref} when is_map_key(Ref, Monitors) ->
             erlang:demonitor(map_get(Ref, Monitors)),
             watch_rest(Owner, Counter, maps:remove(Ref, Monitors));

@@ -6,6 +6,7 @@
 #include "otp/node/outgoing_terms.h"
 #include "otp/node/peer_abilities.h"
 #include "otp/node/rpc.h"
+#include "otp/node/unmonitored_calls.h"
 #include "otp/term/extent.h"
 
 namespace supervisorring {
@@ -26,9 +27,12 @@ struct ControlDispatch {
     if (entry != nullptr) kernel.message_from_outside(node, *entry, std::move(message));
   }
   void operator()(Send& message) {
-    deliver(kernel.processes.find_pid(message.to), std::move(message.message));
+    deliver(kernel.processes.find_pid(message.to),
+            accept_unmonitored_call(kernel, node, message.to, std::move(message.message)));
   }
   void operator()(RegSend& message) {
+    if (message.to_name.is_atom(kUnmonitoredCallsName))
+      return offer_unmonitored_calls(kernel, node, message.message);
     deliver(kernel.processes.find_name(message.to_name), std::move(message.message));
   }
   void operator()(AliasSend& message) {
@@ -72,7 +76,8 @@ struct RefusalDispatch {
     return true;
   }
   bool operator()(Send& head) {
-    return fail_request(kernel.processes.find_pid(head.to), head.message);
+    return fail_request(kernel.processes.find_pid(head.to),
+                        accept_unmonitored_call(kernel, node, head.to, std::move(head.message)));
   }
   bool operator()(RegSend& head) {
     return fail_request(kernel.processes.find_name(head.to_name), head.message);

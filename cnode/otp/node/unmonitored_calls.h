@@ -1,0 +1,25 @@
+// Calls whose caller sets no monitor of its own, which saves two of three packets. Grammar:
+// docs/internals/protocol.md.
+//
+// The caller's node has one monitor for all calls to a process. That cannot tell whether a request
+// arrived before the exit. So this node answers `noproc` to one that did not, as it would have
+// answered the caller's monitor. It keeps nothing about such calls.
+#pragma once
+
+#include "supervisorring/term.h"
+
+namespace supervisorring {
+
+class Kernel;
+
+// No process has this name, so nodes that lack such calls drop the question.
+inline constexpr std::string_view kUnmonitoredCallsName = "supervisorring_unmonitored";
+
+// Returns the '$gen_call' for the process `to` if `message` from `node` is such a call, and
+// otherwise the message itself. Fails the call if that process is gone.
+Term accept_unmonitored_call(Kernel&, const Term& node, const Term& to, Term&& message);
+
+// Answers the question from `node` whether this node takes such calls.
+void offer_unmonitored_calls(Kernel&, const Term& node, const Term& question);
+
+}  // namespace supervisorring

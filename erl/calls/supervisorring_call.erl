@@ -83,13 +83,13 @@ call_known(Key, Message, Timeout) ->
             end
     end.
 
-%% Only a monitor of its own tells the caller whether a request that must not be repeated arrived.
 call_process(Key, Pid, Message, Timeout) ->
     try
         {reply, case give_up(Message) of
-                    [down] when Key =/= uncached, node(Pid) =/= node() ->
-                        supervisorring_step:call_cached(Key, Pid, Message, Timeout);
-                    GiveUp -> supervisorring_step:call(Pid, Message, Timeout, GiveUp)
+                    GiveUp when Key =:= uncached; node(Pid) =:= node() ->
+                        supervisorring_step:call(Pid, Message, Timeout, GiveUp);
+                    [down] -> supervisorring_step:call_cached(Key, Pid, Message, Timeout);
+                    [] -> supervisorring_step:call_once(Key, Pid, Message, Timeout)
                 end}
     catch
         exit:{{shutdown, {moved, _New}} = Why, {gen_server, call, [Pid | _]}} -> {gone, Pid, Why};

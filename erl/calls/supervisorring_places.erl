@@ -17,6 +17,7 @@
 -export([start_link/0, find/2, learn/2, pid/1, enter/1, leave/1, callers/1, forget/1,
          members_gone/1, changed/2, forget_member/1, has_ticket/1, borrower/0, watch/3,
          knows_gate/1]).
+-export([watch_exit/3]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 -type key() :: supervisorring_children:key().
@@ -24,6 +25,8 @@
 %% Callers read it without asking. `returning': it is asked back, and has open calls.
 -record(place, {key :: key(),
                 pid :: pid() | returning,
+                %% Whether its node has our monitor, and takes calls that have none of their own.
+                unmonitored = unasked :: unasked | asked | offered,
                 monitor :: supervisorring_remote:monitor(),
                 lender = none :: none | {Gate :: pid(), supervisorring_tickets:ticket()}}).
 
@@ -32,7 +35,7 @@
                 waiters = idle :: supervisorring_waiters:activity()}).
 
 -define(PLACES, supervisorring_places).
-%% {Caller, Key, Alias | none}: a process has one call open at a time.
+%% {Caller, Key, Alias | {exit, Alias} | none}: a process has one call open at a time.
 -define(TICKETS, supervisorring_places_tickets).
 %% {Node} for each connected member whose gate has lent a child.
 -define(GATES, supervisorring_places_gates).
@@ -125,6 +128,22 @@ enter(Key) ->
 watch(Key, Pid, Alias) ->
     try ets:update_element(?TICKETS, self(), {3, Alias}) andalso pid(Key) =:= Pid
     catch error:badarg -> false
+    end.
+
+%% The same for an unmonitored call, whose alias gets {'DOWN', Alias, cached, _, ExitReason}. It
+%% also returns false until the process's node has offered such calls, which only a C node does.
+-spec watch_exit(key(), pid(), Alias :: reference()) -> boolean().
+watch_exit(Key, Pid, Alias) ->
+    try ets:update_element(?TICKETS, self(), {3, {exit, Alias}}) andalso ets:lookup(?PLACES, Key) of
+        [#place{pid = Pid, unmonitored = offered}] ->
+            true;
+        [#place{pid = Pid, unmonitored = unasked, lender = none}] ->
+            gen_server:cast(?MODULE, {ask_unmonitored, Key}),
+            false;
+        _ ->
+            false
+    catch
+        error:badarg -> false
     end.
 
 %% Gives the ticket back.
@@ -235,26 +254,41 @@ handle_cast({members_gone, Nodes}, State) ->
     Gone = [Place || #place{pid = Pid} = Place <- ets:tab2list(?PLACES),
                      is_pid(Pid), lists:member(node(Pid), Nodes)],
     {noreply, lists:foldl(fun asked_back/2, State, Gone)};
+%% A monitor that comes too late has the reason `noproc', so the question follows the monitor.
+handle_cast({ask_unmonitored, Key}, State) ->
+    case ets:lookup(?PLACES, Key) of
+        [#place{pid = Pid, monitor = Monitor, unmonitored = unasked}] when is_pid(Pid) ->
+            true = ets:update_element(?PLACES, Key, {#place.unmonitored, asked}),
+            supervisorring_remote:send_behind(Monitor, {supervisorring_unmonitored, node(Pid)},
+                                              {ask, self(), {Key, Monitor}});
+        _ -> ok
+    end,
+    {noreply, State};
 handle_cast({left, Key, Caller}, State) ->
     {noreply, left(Key, Caller, State)};
 handle_cast(_Unknown, State) ->
     {noreply, State}.
 
 -spec handle_info(term(), #state{}) -> {noreply, #state{}}.
-handle_info({{ended, Key}, Monitor, process, _, _}, State) ->
+handle_info({takes_unmonitored_calls, {Key, Monitor}}, State) ->
+    _ = [ets:update_element(?PLACES, Key, {#place.unmonitored, offered})
+         || #place{monitor = Current} <- ets:lookup(?PLACES, Key), Current =:= Monitor],
+    {noreply, State};
+handle_info({{ended, Key}, Monitor, process, _, Reason}, State) ->
     case ets:lookup(?PLACES, Key) of
         [#place{monitor = Monitor, pid = Pid} = Place] when is_pid(Pid) ->
             drop(Place),
-            interrupt(tickets(Key));
-        [#place{monitor = Monitor}] -> interrupt(tickets(Key));
+            interrupt(Reason, tickets(Key));
+        [#place{monitor = Monitor}] -> interrupt(Reason, tickets(Key));
         _ -> ok
     end,
     {noreply, State};
 %% A monitor is set a moment after its child is known, and so maybe only on the next connection.
 handle_info({nodedown, Node, _Info}, State) ->
     true = ets:delete(?GATES, Node),
-    interrupt([Ticket || {_, Key, _} = Ticket <- ets:tab2list(?TICKETS), Pid <- [pid(Key)],
-                         is_pid(Pid), node(Pid) =:= Node]),
+    interrupt(noconnection,
+              [Ticket || {_, Key, Alias} = Ticket <- ets:tab2list(?TICKETS), is_reference(Alias),
+                         Pid <- [pid(Key)], is_pid(Pid), node(Pid) =:= Node]),
     {noreply, State};
 handle_info({supervisorring_waiters, Event}, #state{waiters = Activity} = State) ->
     {noreply, State#state{waiters = supervisorring_waiters:handle(Event, Activity)}};
@@ -281,9 +315,10 @@ handle_info(_Late, State) ->
     {noreply, State}.
 
 %% The process's own reason would not tell whether it has got their requests.
-interrupt(Tickets) ->
+interrupt(Reason, Tickets) ->
     _ = [Alias ! {'DOWN', Alias, process, self(), interrupted}
-         || {_, _, Alias} <- Tickets, Alias =/= none],
+         || {_, _, Alias} <- Tickets, is_reference(Alias)],
+    _ = [Alias ! {'DOWN', Alias, cached, self(), Reason} || {_, _, {exit, Alias}} <- Tickets],
     ok.
 
 %% It has started on this node since it was lent.

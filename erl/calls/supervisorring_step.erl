@@ -8,7 +8,7 @@
 %% node has replied a moment ago, and then only setting the monitor could suspend it.
 -module(supervisorring_step).
 
--export([call/4, call_cached/4, run/4, connect/3, awaited_node/1]).
+-export([call/4, call_cached/4, call_once/4, run/4, connect/3, awaited_node/1]).
 
 %% The step is given up when its node has one of these.
 -type give_up() :: [supervisorring_liveness:status()].
@@ -61,6 +61,77 @@ call_cached(Key, Pid, Request, Timeout) ->
         {ok, Reply} -> _ = note_reply(Node), Reply;
         not_sent -> call(Pid, Request, Timeout, [down]);
         {_, Why} -> exit({reason(Why, Node), {gen_server, call, [Pid, Request, Timeout]}})
+    end.
+
+%% The same for a request that must not be repeated, with the exit reasons of call/4. It needs a
+%% monitor of its own unless a C node answers the requests that come too late
+%% (cnode/otp/node/unmonitored_calls.h). A large request can suspend its sender, so a node that has
+%% been quiet is left to the helper.
+-spec call_once(supervisorring:child_name(), pid(), Request :: term(), timeout()) -> term().
+call_once(Key, Pid, Request, Timeout) ->
+    Node = node(Pid),
+    case supervisorring_liveness:ms_since_reply(Node) < ?JUST_NOW_MS andalso
+             call_unmonitored(Key, Pid, Request, Timeout) of
+        {ok, Reply} -> _ = note_reply(Node), Reply;
+        {_, Why} -> exit({reason(Why, Node), {gen_server, call, [Pid, Request, Timeout]}});
+        false -> call(Pid, Request, Timeout, [])
+    end.
+
+%% Returns false if nothing was sent.
+-dialyzer({no_improper_lists, call_unmonitored/4}).
+call_unmonitored(Key, Pid, Request, Timeout) ->
+    Alias = alias(),
+    Call = {'$unmonitored_call', {self(), [alias | Alias]}, Request},
+    put(?MODULE, node(Pid)),
+    Result = supervisorring_places:watch_exit(Key, Pid, Alias) andalso
+        erlang:send(Pid, Call, [noconnect, nosuspend]) =:= ok andalso
+        await_unmonitored(Alias, Pid, Timeout),
+    erase(?MODULE),
+    _ = unalias(Alias),
+    flush(Alias, Result).
+
+await_unmonitored(Alias, Pid, Timeout) ->
+    Deadline = supervisorring_deadline:from_timeout(Timeout),
+    case await(Alias, node(Pid), Timeout, [no_ticket]) of
+        {exited, noconnection} ->
+            {error, noconnection};
+        %% If the request came too late, the answer to it arrives before that to a new monitor.
+        {exited, Reason} ->
+            case monitor_late(Alias, Pid, Deadline) of
+                {ok, _} = Reply -> Reply;
+                {error, _} = Refused -> Refused;
+                _ -> {error, Reason}
+            end;
+        %% The location cache has restarted, and has lost its monitor.
+        {given_up, noconnection} ->
+            case monitor_late(Alias, Pid, Deadline) of
+                {exited, noproc} -> {error, interrupted};
+                Result -> Result
+            end;
+        Result ->
+            Result
+    end.
+
+monitor_late(Alias, Pid, Deadline) ->
+    Caller = self(),
+    Helper = spawn(fun() -> report_exit(Pid, Caller, Alias) end),
+    Result = await(Alias, node(Pid), supervisorring_deadline:left(Deadline), []),
+    exit(Helper, kill),
+    Result.
+
+%% A monitor would connect to a node that has gone.
+report_exit(Pid, Caller, Alias) ->
+    Report = fun(Reason) -> Alias ! {'DOWN', Alias, cached, Pid, Reason}, ok end,
+    case lists:member(node(Pid), nodes(connected)) of
+        true ->
+            Monitor = monitor(process, Pid),
+            _ = monitor(process, Caller),
+            receive
+                {'DOWN', Monitor, process, Pid, Reason} -> Report(Reason);
+                {'DOWN', _, process, Caller, _} -> ok
+            end;
+        false ->
+            Report(noconnection)
     end.
 
 %% A client's casts go only to a member that has replied lately.
@@ -181,6 +252,7 @@ await_long(Alias, Node, Deadline, GiveUp) ->
 receive_result(Alias, Timeout) ->
     receive
         {[alias | Alias], Reply} -> {ok, Reply};
+        {'DOWN', Alias, cached, _, Reason} -> {exited, Reason};
         {'DOWN', Alias, _, _, Reason} -> {error, Reason};
         {Alias, _Monitor, process, _Watcher, _} -> none
     after Timeout -> none

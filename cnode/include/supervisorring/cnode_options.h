@@ -31,7 +31,7 @@ struct CNodeOptions {
   std::string tls = {};
   // ADDRESS:PORT for health probes, metrics and status over HTTP; empty: none
   std::string http = {};
-  // That run workers; 0: one less than the machine has processors, at least one
+  // That run workers; 0: one for each core that the affinity mask and the CPU quota allow
   unsigned threads = 0;
   // How placement hashes atoms: as OTP 25 and below, or as 26 and above; 0: learnt from the cluster
   int otp = 0;

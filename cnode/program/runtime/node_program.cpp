@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstdlib>
 #include <random>
-#include <thread>
 
 #include "program/files/store_change.h"
 #include "program/net/listen_address.h"
@@ -22,8 +21,7 @@ namespace {
 constexpr std::size_t kLongestSchema = 63;
 
 unsigned threads_for(const CNodeOptions& options) {
-  if (options.threads > 0) return options.threads;
-  return std::max(2u, std::thread::hardware_concurrency()) - 1;
+  return options.threads > 0 ? options.threads : os::usable_cores();
 }
 
 }  // namespace

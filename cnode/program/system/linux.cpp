@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sched.h>
 #include <sys/auxv.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -21,6 +22,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <thread>
 
 #include "otp/util/file_descriptor.h"
 
@@ -146,6 +148,44 @@ std::int64_t resident_bytes() {
   const std::string pages = read_proc_file("/proc/self/statm");
   const std::int64_t resident = std::strtoll(pages.c_str() + (pages.find(' ') + 1), nullptr, 10);
   return resident * ::sysconf(_SC_PAGESIZE);
+}
+
+namespace {
+
+// Returns 0 without a quota, which version 2 writes as "max" and version 1 as -1.
+std::int64_t cores_of_cgroup(const std::string& folder) {
+  std::string both = read_proc_file(folder + "/cpu.max");
+  if (both.empty())
+    both = read_proc_file(folder + "/cpu.cfs_quota_us") +
+           read_proc_file(folder + "/cpu.cfs_period_us");
+
+  char* rest = nullptr;
+  const std::int64_t quota = std::strtoll(both.c_str(), &rest, 10);
+  const std::int64_t period = std::strtoll(rest, nullptr, 10);
+  return quota > 0 && period > 0 ? (quota - 1) / period + 1 : 0;
+}
+
+}  // namespace
+
+unsigned usable_cores(const std::string& root) {
+  // The call fails on a machine with more cores than the set holds.
+  cpu_set_t allowed{};
+  std::int64_t cores = ::sched_getaffinity(0, sizeof allowed, &allowed) == 0
+                           ? CPU_COUNT(&allowed)
+                           : std::thread::hardware_concurrency();
+
+  // Version 1 usually mounts two controllers together, and links the folder `cpu` to them.
+  const std::string groups = read_proc_file(root + "/proc/self/cgroup");
+  for (const std::string controllers : {"", "cpu", "cpu,cpuacct", "cpuacct,cpu"}) {
+    const std::string mount = root + "/sys/fs/cgroup" + (controllers.empty() ? "" : "/cpu");
+    std::string group = line_after(groups, ":" + controllers + ":").value_or("");
+    for (;; group.resize(group.rfind('/'))) {
+      if (const std::int64_t quota = cores_of_cgroup(mount + group); quota > 0)
+        cores = std::min(cores, quota);
+      if (!group.starts_with('/')) break;
+    }
+  }
+  return static_cast<unsigned>(std::max<std::int64_t>(cores, 1));
 }
 
 // AT_BASE is the address of the dynamic loader.

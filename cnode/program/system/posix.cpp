@@ -7,6 +7,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <thread>
+
 namespace supervisorring::os {
 namespace {
 
@@ -50,6 +53,10 @@ ResourceUsage container_memory(const std::string& /*root*/) { return {}; }
 ResourceUsage descriptors_of(pid_t /*process*/) { return {}; }
 std::int64_t resident_bytes() { return 0; }
 bool is_statically_linked() { return false; }
+
+unsigned usable_cores(const std::string& /*root*/) {
+  return std::max(1U, std::thread::hardware_concurrency());
+}
 
 // The pool asks only about a thread in a long turn. If that computes, a stand-in does little harm.
 ThreadProbe thread_probe() {

@@ -40,6 +40,9 @@ ResourceUsage descriptors_of(pid_t process);
 // Returns the memory of the enclosing cgroup that is closest to its limit, without the page cache,
 // which the kernel gives back. A test passes a folder that has its own proc and sys.
 ResourceUsage container_memory(const std::string& root = "");
+// Returns on how many cores this process can compute at once, which is at least 1. The CPU quota
+// of a cgroup is rounded up. `root` is as above.
+unsigned usable_cores(const std::string& root = "");
 std::int64_t resident_bytes();
 bool is_statically_linked();
 ThreadProbe thread_probe();

@@ -103,7 +103,7 @@ inline void add_member_flags(CLI::App& command, CNodeOptions& options,
       ->take_all()
       ->allow_extra_args(false);
   add_number(command, "--threads", options.threads, 1, 1024,
-             "threads for C++ children (default: one less than there are processors)");
+             "threads for C++ children (default: one for each usable core)");
   add_time(command, "--migrate-timeout", options.migrate_timeout, {"1s", "10m"},
            with_default("time for migrate in a handoff, 1s to 10m", options.migrate_timeout));
   add_leave_timeout(command, options.leave_timeout);

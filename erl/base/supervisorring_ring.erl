@@ -19,7 +19,7 @@
 -module(supervisorring_ring).
 
 -export([new/0, clear/0, put/1, left/0, restrict/2, owner/2, up/0, up/1, nodes/0, view/0]).
--export([has_own_owners/1, positions/1, position/1]).
+-export([is_settled/0, has_own_owners/1, positions/1, position/1]).
 
 -export_type([ring/0, format/0]).
 
@@ -74,7 +74,7 @@ put(#{up := Up0, format := Format} = Ring) ->
         _ -> put_points(Up, [], Format)
     end,
     [write_slot(Slot, Own, Format) || FormatBefore =/= Format, {Slot, Own} <- slots()],
-    ets:insert(?MODULE, {ring, Ring#{up := Up}}),
+    ets:insert(?MODULE, [{ring, Ring#{up := Up}}, {settled, maps:get(settled, Ring, false)}]),
     ok.
 
 %% @doc This node has left the ring, and does not hear any more who is up.
@@ -136,6 +136,13 @@ up(Sup) ->
 -spec nodes() -> [node()].
 nodes() ->
     maps:get(nodes, view(), []).
+
+%% @doc False while this member may run no children, as in a minority.
+-spec is_settled() -> boolean().
+is_settled() ->
+    try ets:lookup_element(?MODULE, settled, 2)
+    catch error:badarg -> false
+    end.
 
 %% @doc The ring as it was put last; an empty map when there is none.
 -spec view() -> ring() | #{}.

@@ -2,7 +2,7 @@
 %% so a caller on a member has them without a request to the port program.
 -module(supervisorring_routing).
 
--export([has_gate/1, pin/2, has_cordon/0, is_bypassed/2, handoff_phase/2]).
+-export([has_gate/1, pin/2, has_cordon/0, is_bypassed/2, handoff_phase/2, is_ending/2]).
 
 %% Returns `unknown' for a legacy member, and for one that has not announced itself yet.
 -spec has_gate(node()) -> boolean() | unknown.
@@ -21,6 +21,10 @@ has_cordon() -> supervisorring_recovery:get(cordoned, false).
 -spec is_bypassed(supervisorring:sup(), Owner :: node()) -> boolean().
 is_bypassed(Sup, Owner) ->
     lists:member(Owner, maps:get(Sup, supervisorring_recovery:get(bypassed, #{}), [])).
+
+%% Returns whether the port program is terminating that child of this member, or is about to.
+-spec is_ending(supervisorring:sup(), supervisorring:id()) -> boolean().
+is_ending(Sup, Id) -> supervisorring_recovery:get({child, Sup, Id}, running) =/= running.
 
 %% A child of this member is `stopping' while it is terminated ahead of its new instance, and
 %% `committing' until the target has answered the commit.

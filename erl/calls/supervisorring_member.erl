@@ -93,18 +93,7 @@ operate(Function, Options) when is_list(Options) ->
            Retries :: non_neg_integer()) -> term().
 exec(Sup, Id, Fun, Timeout, Retries) ->
     runs_here(Sup) orelse exit({noproc, {supervisorring, exec, [Sup, Id, Fun, Timeout, Retries]}}),
-    try_exec(supervisorring_names:manager_name(Sup), Id, Fun, Timeout, Retries).
-
-try_exec(_Manager, _Id, _Fun, _Timeout, 0) ->
-    exit(ring_unable_to_exec_fun);
-try_exec(Manager, Id, Fun, Timeout, Retries) ->
-    Ref = make_ref(),
-    gen_server:cast(Manager, {onnode, Id, {self(), Ref}, Fun}),
-    receive
-        {Ref, executed, Result} -> Result
-    after Timeout ->
-        try_exec(Manager, Id, Fun, Timeout, Retries - 1)
-    end.
+    supervisorring_exec:run(Sup, Id, Fun, Timeout, Retries).
 
 %% The answer of the handler's add/1 takes the place of `ok' in {ok, Pid} and {ok, Pid, Info}.
 -spec start_child(supervisorring:sup(), supervisorring:child_spec()) ->

@@ -215,6 +215,7 @@ init([]) ->
     supervisorring_acks:new(),
     supervisorring_cast_queue:new(),
     supervisorring_owners:new(),
+    supervisorring_greetings:new(),
     _ = net_kernel:monitor_nodes(true, [{node_type, all}]),
     erlang:send_after(?SWEEP_MS, self(), sweep),
     {ok, #state{}}.
@@ -266,6 +267,9 @@ handle_cast({ask_unmonitored, Key}, State) ->
     {noreply, State};
 handle_cast({left, Key, Caller}, State) ->
     {noreply, left(Key, Caller, State)};
+handle_cast({supervisorring_greetings, Event}, State) ->
+    supervisorring_greetings:handle(Event),
+    {noreply, State};
 handle_cast(_Unknown, State) ->
     {noreply, State}.
 
@@ -292,6 +296,9 @@ handle_info({nodedown, Node, _Info}, State) ->
     {noreply, State};
 handle_info({supervisorring_waiters, Event}, #state{waiters = Activity} = State) ->
     {noreply, State#state{waiters = supervisorring_waiters:handle(Event, Activity)}};
+handle_info({{supervisorring_greetings, Event}, _, process, _, _}, State) ->
+    supervisorring_greetings:handle(Event),
+    {noreply, State};
 handle_info(flush_acks, State) ->
     supervisorring_acks:flush(),
     {noreply, State};

@@ -7,7 +7,7 @@
 -module(supervisorring_long_orders).
 
 -export([call/5, call_after/5, erpc/5, run/6, await_run/3, connect/2, can_be_member/1, forget/1]).
--export([watch/1, unwatch/1]).
+-export([run_directly/4, watch/1, unwatch/1]).
 -export([run_once/4]).
 
 -type id() :: {Generation :: pos_integer(), Id :: term()}.
@@ -123,9 +123,7 @@ await_run(Owner, Id, Tag) ->
                Before :: pid() | none) -> no_return().
 run_once(Run, Tag, Key, Before) ->
     receive go -> ok end,
-    Monitor = is_pid(Before) andalso erlang:monitor(process, Before),
-    Monitor =:= false orelse
-        receive {'DOWN', Monitor, process, _, _} -> ok after ?WAIT_MS -> ok end,
+    await_turn(Before),
     Result = Run(),
     supervisorring_port_state:unset({last_run, Key}, self()),
     _ = case Result of
@@ -133,6 +131,12 @@ run_once(Run, Tag, Key, Before) ->
             _ -> supervisorring_pending:finish_run(Tag, Result)
         end,
     exit({done, Result}).
+
+await_turn(none) ->
+    ok;
+await_turn(Before) ->
+    Monitor = erlang:monitor(process, Before),
+    receive {'DOWN', Monitor, process, _, _} -> ok after ?WAIT_MS -> ok end.
 
 await(Runner, Tag) ->
     Monitor = erlang:monitor(process, Runner),
@@ -163,6 +167,61 @@ with_child(Key, WasHere, Fun, Timeout) ->
                 true -> run_here(Fun, Timeout);
                 false -> {error, moved}
             end
+    end.
+
+%% The same as run/6 for a request that the program has not seen, so this answers the caller too.
+%% `Return' passes the request to the program, which decides all cases but the plain one.
+-spec run_directly(supervisorring_children:key(), fun(() -> term()), {pid(), Tag :: reference()},
+                   Return :: fun(() -> ok)) -> ok.
+run_directly(Key, Fun, From, Return) ->
+    Before = supervisorring_port_state:get({last_run, Key}, none),
+    Run = fun() ->
+        receive go -> await_turn(Before) end,
+        answer(with_steady_child(Key, Fun), From, Return),
+        supervisorring_port_state:unset({last_run, Key}, self())
+    end,
+
+    try spawn(Run) of
+        Runner ->
+            supervisorring_port_state:set({last_run, Key}, Runner),
+            Runner ! go,
+            ok
+    catch
+        error:system_limit -> Return()
+    end.
+
+with_steady_child(Key, Fun) ->
+    Ticket = {exec, make_ref()},
+    IsPlain = is_pid(supervisorring_steady:pid(Key)) andalso
+        supervisorring_term:hazards(Fun) =:= [],
+    case IsPlain andalso gen_server:call(supervisorring_gate, {try_enter, Key, Ticket}, infinity) of
+        true ->
+            Result = try run_here(Fun, infinity) catch error:system_limit -> not_run end,
+            gen_server:cast(supervisorring_gate, {leave, Key, Ticket}),
+            Result;
+        false ->
+            not_run
+    end.
+
+answer(not_run, _From, Return) ->
+    Return();
+answer(Result, {Caller, Tag}, Return) ->
+    case {supervisorring_term:hazards(Result), Result} of
+        {[], {ok, Value}} ->
+            reply(Caller, {Tag, executed, Value});
+        {[], {error, _}} ->
+            reply(Caller, {Tag, executed, Result});
+        %% The program fetches a recorded result, and refuses one that a member may not decode.
+        {[_ | _], _} ->
+            supervisorring_port_state:set({run, Tag}, {done, Result}),
+            Return()
+    end.
+
+%% The child's next function does not wait for a congested connection.
+reply(Caller, Message) ->
+    case erlang:send(Caller, Message, [nosuspend]) of
+        ok -> ok;
+        nosuspend -> _ = spawn(erlang, send, [Caller, Message]), ok
     end.
 
 %% Processes that Fun links itself to live on.

@@ -10,8 +10,10 @@
 
 -type tag() :: term().
 -type seq() :: integer().
-%% A supervisor is queued by its name, and described when it is sent.
--type entry() :: supervisorring_protocol:event() | {supervisor, supervisorring:sup()}.
+%% A supervisor is queued by its name, and described when it is sent. An `exec' is first tried
+%% without the program.
+-type entry() :: supervisorring_protocol:event() | {supervisor, supervisorring:sup()}
+               | {exec, supervisorring_children:key(), Relay :: pid(), Cast :: term()}.
 -export_type([tag/0, seq/0, entry/0]).
 
 -define(REQUESTS, supervisorring_pending).

@@ -126,6 +126,11 @@ handle_call({enter, Key, {activate, _, Borrower} = Ticket}, From, State) ->
     end;
 handle_call({enter, Key, Ticket}, From, State) ->
     {noreply, enter(way(Key, State), Key, Ticket, From, State)};
+handle_call({try_enter, Key, Ticket}, {Caller, _}, State) ->
+    case way(Key, State) of
+        {go, _Pid} -> supervisorring_tickets:add(Ticket, Caller, Key), {reply, true, State};
+        _ -> {reply, false, State}
+    end;
 handle_call({cast, Key, Request, Where}, From, Before) ->
     {Answer, State} = cast(way(Key, Before), Key, Request, Where, Before),
     supervisorring_remote:reply(From, Answer),
@@ -150,6 +155,16 @@ handle_cast({leave, _Key, Ticket}, State) when is_map_key(Ticket, State#gate.act
     {noreply, activated(Ticket, abandoned, State)};
 handle_cast({leave, Key, Ticket}, State) -> {noreply, left(Key, Ticket, State)};
 handle_cast({lend, Key, Borrower}, State) -> {noreply, lend(way(Key, State), Key, Borrower, State)};
+handle_cast({greeting, Cache}, State) ->
+    supervisorring_remote:cast(Cache, {supervisorring_greetings, {answered, node()}}),
+    {noreply, State};
+%% A monitor would tell the caller the same, but it doubles the packets.
+handle_cast({exec, Manager, {onnode, _Id, {Caller, Ref}, _Fun} = Request}, State) ->
+    case whereis(Manager) of
+        undefined -> supervisorring_remote:send(Caller, {Ref, no_manager}, []);
+        Relay -> gen_server:cast(Relay, Request)
+    end,
+    {noreply, State};
 handle_cast({started, Key}, State) -> {noreply, deliver(Key, State)};
 handle_cast({execute, Key, Command, Verb}, State) -> {noreply, execute(Verb, Key, Command, State)};
 handle_cast({members_gone, Nodes}, State) ->

@@ -106,10 +106,23 @@ handle({'$gen_call', _From, Request} = Call, #relay{role = {manager, Sup}} = Rel
     supervisorring_exits:report_before(Sup, Request),
     supervisorring_process:forward(Call),
     Relay;
+handle({'$gen_cast', {onnode, Id, {Caller, Ref}, Fun}} = Cast,
+       #relay{role = {manager, Sup}} = Relay)
+  when is_pid(Caller), is_reference(Ref), is_function(Fun, 0) ->
+    case needs_program({Sup, Id}, Fun) of
+        true -> supervisorring_process:forward(Cast);
+        false -> supervisorring_inputs:request_message(Ref, {exec, {Sup, Id}, self(), Cast})
+    end,
+    Relay;
 handle(Message, #relay{role = Role} = Relay) ->
     acknowledge(Role, Message),
     supervisorring_process:forward(Message),
     Relay.
+
+%% The closures of a legacy member's module `supervisorring' stand for changes of a child.
+needs_program(Key, Fun) ->
+    not supervisorring_children:is_here(Key) orelse
+        erlang:fun_info(Fun, module) =:= {module, supervisorring}.
 
 %% The child manager is the first of its supervisor's tree to be stopped. When that is because
 %% the whole system stops, this member leaves now, while its children run and can be handed

@@ -6,16 +6,56 @@
 -define(ATTEMPTS, 20).
 -define(PAUSE_MS, 25).
 -define(ASK_MS, 5000).
+%% A member that takes longer to confirm a cached pid gets the whole request.
+-define(CHECK_MS, 300).
 %% Another member gets 10 s for a change, and this leaves it time for the deletion too.
 -define(REMOVAL_MS, 15000).
 
 -spec started(supervisorring:sup(), supervisorring:child_spec()) -> {ok, pid()} | {error, term()}.
 started(Sup, Spec) ->
-    repeat(fun() -> start(Sup, Spec) end, ?ATTEMPTS).
+    case known_pid(Sup, Spec) of
+        undefined -> repeat(fun() -> start(Sup, Spec) end, ?ATTEMPTS);
+        Pid -> {ok, Pid}
+    end.
+
+known_pid(Sup, Spec) when is_map_key(id, Spec); tuple_size(Spec) =:= 6 ->
+    Key = {Sup, supervisorring_specs:id(Spec)},
+    Pid = supervisorring_places:ensured(Key, Spec),
+    case is_pid(Pid) andalso supervisorring_member:runs(Sup) andalso still_runs(Key, Pid) of
+        true -> Pid;
+        false -> undefined
+    end;
+known_pid(_Sup, _InvalidSpec) ->
+    undefined.
+
+%% The location cache may hear of an exit later than the caller, and knows nothing of a shutdown
+%% that has begun.
+still_runs(Key, Pid) when node(Pid) =:= node() ->
+    supervisorring_steady:is(Key, Pid);
+still_runs(Key, Pid) ->
+    supervisorring_greetings:is_answered(node(Pid)) andalso ask_gate(Key, Pid).
+
+%% A monitor would double the packets, and could suspend the caller.
+ask_gate(Key, Pid) ->
+    Alias = alias(),
+    Question = {'$gen_cast', {is_steady, Key, Pid, Alias}},
+    Sent = erlang:send({supervisorring_gate, node(Pid)}, Question, [noconnect, nosuspend]),
+    IsSteady = Sent =:= ok andalso receive {Alias, Answer} -> Answer after ?CHECK_MS -> false end,
+
+    _ = unalias(Alias),
+    receive {Alias, _Late} -> IsSteady after 0 -> IsSteady end.
+
+%% The owner answers `already_started' only for a valid spec, and once the child's spec is stored.
+%% A C node has no port to cross, so its answer is cheap already.
+remember(Sup, Spec, Pid) ->
+    case supervisorring_member:runs(Sup) andalso supervisorring_routing:has_gate(node(Pid)) of
+        true -> supervisorring_places:note_ensured({Sup, supervisorring_specs:id(Spec)}, Spec, Pid);
+        _ -> ok
+    end.
 
 start(Sup, Spec) ->
     case supervisorring:start_child(Sup, Spec) of
-        {error, {already_started, Pid}} when is_pid(Pid) -> {ok, Pid};
+        {error, {already_started, Pid}} when is_pid(Pid) -> remember(Sup, Spec, Pid), {ok, Pid};
         {error, {already_started, _}} -> {again, restarting};
         {error, already_present} -> restart(Sup, supervisorring_specs:id(Spec));
         Result -> with_pid(Result)

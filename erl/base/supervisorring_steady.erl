@@ -2,7 +2,7 @@
 %% the child running here. Whether a handoff has paused the child is known to the gate.
 -module(supervisorring_steady).
 
--export([pid/1]).
+-export([pid/1, is/2]).
 
 %% Returns the child's process if this member owns the child, runs it, and is not terminating it.
 -spec pid(supervisorring_children:key()) -> pid() | undefined.
@@ -15,3 +15,8 @@ pid({Sup, Id} = Key) ->
         true -> Pid;
         false -> undefined
     end.
+
+%% Returns whether that is this process, and it is alive.
+-spec is(supervisorring_children:key(), pid()) -> boolean().
+is(Key, Pid) ->
+    pid(Key) =:= Pid andalso node(Pid) =:= node() andalso is_process_alive(Pid).

@@ -14,6 +14,7 @@
 -module(supervisorring_places).
 -behaviour(gen_server).
 
+-export([ensured/2, note_ensured/3]).
 -export([start_link/0, find/2, learn/2, pid/1, enter/1, leave/1, callers/1, forget/1,
          members_gone/1, changed/2, forget_member/1, has_ticket/1, borrower/0, watch/3,
          knows_gate/1]).
@@ -22,12 +23,14 @@
 
 -type key() :: supervisorring_children:key().
 
-%% Callers read it without asking. `returning': it is asked back, and has open calls.
+%% Callers read it without asking. `returning': it is asked back, and has open calls. `ensured' is a
+%% hash of the pid and of a spec for which the owner has returned that pid.
 -record(place, {key :: key(),
                 pid :: pid() | returning,
                 %% Whether its node has our monitor, and takes calls that have none of their own.
                 unmonitored = unasked :: unasked | asked | offered,
                 monitor :: supervisorring_remote:monitor(),
+                ensured = none :: none | non_neg_integer(),
                 lender = none :: none | {Gate :: pid(), supervisorring_tickets:ticket()}}).
 
 %% Of the children that are asked back: who still calls them.
@@ -106,6 +109,33 @@ pid(Key) ->
     catch
         error:badarg -> undefined
     end.
+
+%% Returns the child's process if note_ensured/3 has been called with it and this spec.
+-spec ensured(key(), supervisorring:child_spec()) -> pid() | undefined.
+ensured(Key, Spec) ->
+    try ets:lookup(?PLACES, Key) of
+        [#place{pid = Pid, ensured = Hash}] when is_pid(Pid), Hash =/= none ->
+            case hash(Pid, Spec) of
+                Hash -> Pid;
+                _ -> undefined
+            end;
+        _ ->
+            undefined
+    catch
+        error:badarg -> undefined
+    end.
+
+%% Only a child that is known here can be noted, so the first call just asks its gate to lend it.
+-spec note_ensured(key(), supervisorring:child_spec(), pid()) -> ok.
+note_ensured(Key, Spec, Pid) ->
+    try ets:update_element(?PLACES, Key, {#place.ensured, hash(Pid, Spec)}) of
+        true -> ok;
+        false -> learn(Key, {gate, node(Pid)})
+    catch
+        error:badarg -> ok
+    end.
+
+hash(Pid, Spec) -> erlang:phash2({Pid, Spec}, 1 bsl 32).
 
 %% Takes a ticket for one call. The ticket comes before the look, as the process does it the other
 %% way round: so either the caller sees that the child is asked back, or the process sees the

@@ -165,6 +165,9 @@ handle_cast({exec, Manager, {onnode, _Id, {Caller, Ref}, _Fun} = Request}, State
         Relay -> gen_server:cast(Relay, Request)
     end,
     {noreply, State};
+handle_cast({is_steady, Key, Pid, Alias}, State) ->
+    supervisorring_remote:send(Alias, {Alias, supervisorring_steady:is(Key, Pid)}, []),
+    {noreply, State};
 handle_cast({started, Key}, State) -> {noreply, deliver(Key, State)};
 handle_cast({execute, Key, Command, Verb}, State) -> {noreply, execute(Verb, Key, Command, State)};
 handle_cast({members_gone, Nodes}, State) ->

@@ -6,7 +6,7 @@ shift
 
 beam_rows="calls cnode actor_reads actor_saves pooler database growth checkpoints rows"
 beam_rows="$beam_rows handlers saves synced megabyte moves bystander fill"
-beam_rows="$beam_rows rewritten transfers idle timers pending isolation"
+beam_rows="$beam_rows rewritten transfers idle timers pending isolation starts"
 beam_rows="$beam_rows first receipts undue supervisors waiting thirty children import distance"
 rows=${*:-native $beam_rows}
 wanted() { case " $rows " in *" $1 "*) ;; *) return 1 ;; esac; }

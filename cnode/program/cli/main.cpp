@@ -9,6 +9,7 @@
 
 #include "program/cli/command_files.h"
 #include "program/cli/commands/command_help.h"
+#include "program/cli/commands/literal_arguments.h"
 #include "program/cli/commands/table.h"
 #include "program/cli/prebuilt.h"
 #include "program/runtime/port_program.h"
@@ -57,8 +58,11 @@ int main_with(int argc, char** argv) {
   read_as_typed(app);
   std::vector<std::string> arguments = without_blank_flags(app, {argv + 1, argv + argc});
   hide_urls(std::span(argv, static_cast<std::size_t>(argc)));
-  std::ranges::reverse(arguments);
   try {
+    for (CLI::App* const command : app.get_subcommands({}))
+      if (!arguments.empty() && command->get_name() == arguments.front())
+        commands::mark_literal_arguments(*command, arguments);
+    std::ranges::reverse(arguments);
     app.parse(std::move(arguments));
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() != 0 && argc > 1 && argv[1] == std::string_view("port"))

@@ -12,7 +12,8 @@ all() -> [{group, embedded}, {group, postgres}].
 
 groups() ->
     Both = [states_are_read_in_pages, a_retired_supervisor_is_named_and_reached],
-    [{embedded, [an_id_is_the_stored_one, an_unknown_id_is_an_error, terms_are_exported_as_json,
+    [{embedded, [an_id_is_the_stored_one, an_unknown_id_is_an_error, any_id_can_be_typed,
+                 a_flag_stays_a_flag, terms_are_exported_as_json,
                  pipes_work_and_failed_writes_fail, the_help_has_every_command | Both]},
      {postgres, Both}].
 
@@ -60,6 +61,47 @@ an_unknown_id_is_an_error(Config) ->
          0 = in(Config, fun() -> supervisorring:call(ids, <<"0", Digit>>, get, 30000) end),
          expect(Config, ["ring terminate ids 0", Digit], 0, "\">> is terminated")
      end || Digit <- "123456"].
+
+%% `delete ids -hX3k' used to print the help and succeed, and a restore of `++' covered all ids.
+any_id_can_be_typed(Config) ->
+    rand:seed(exsss, 1),
+    Random = [list_to_binary([Start, [$\s + rand:uniform(95) - 1 || _ <- lists:seq(1, Length)]])
+              || Start <- ["", "-", "--", "-h"], Length <- [1, 6]],
+    Plain = lists:usort(Random) ++ [<<"++">>, <<"--">>, <<"-">>, <<"--version">>, <<"[[a]]">>],
+    Flags = [<<"-h">>, <<"--name=x">>],
+    store(Config, ids, Plain ++ Flags, 2, #{count => 1}),
+    File = store_kit:file(Config, "ids.backup"),
+    {0, _} = command(Config, ["backup", File]),
+
+    [type_id(Config, File, Id, [Id]) || Id <- Plain],
+    [type_id(Config, File, Id, ["--", Id]) || Id <- Flags].
+
+type_id(Config, File, Id, Typed) ->
+    Printed = io_lib:format("~p", [Id]),
+    Check = fun(Command, Status, Part) ->
+        {Exit, Text} = command(Config, Command ++ ["ids" | Typed]),
+        ?assertEqual({Status, true}, {Exit, string:find(Text, Part) =/= nomatch}, {Id, Text})
+    end,
+
+    [Check([Command], 0, Printed) || Command <- ["show", "explain", "terminate"]],
+    %% A server on demand starts only for a request.
+    Check(["restart"], 1, [Printed, ": there is no such child"]),
+    Check(["displaced"], 1, [Printed, "} has no displaced state"]),
+    Check(["delete"], 0, [Printed, " is deleted"]),
+    Check(["messages"], 1, [Id, " of ids is unknown"]),
+    Check(["restore", "--overwrite", File], 0, "restored 1 records"),
+    ?assertEqual({0, <<>>}, command(Config, ["messages", "ids" | Typed])).
+
+a_flag_stays_a_flag(Config) ->
+    store(Config, ids, [<<"-t">>], 2, #{count => 1}),
+    [expect(Config, ["ring ", Line], Status, Part)
+     || {Line, Status, Part} <- [{"explain ids --term -t", 0, "id => <<\"-t\">>"},
+                                 {"explain ids -t --term", 0, "id => <<\"-t\">>"},
+                                 {"delete ids --help", 0, "Usage"},
+                                 {"delete -help", 0, "Usage"},
+                                 {"delete ids --tiemout 5s -t", 1, "unknown: --tiemout"},
+                                 {"delete ids 7 ++", 1, "unknown: ++"},
+                                 {"backup -hourly", 1, "unknown: -hourly"}]].
 
 terms_are_exported_as_json(Config) ->
     Date = #{calendar => 'Elixir.Calendar.ISO', year => 2026, month => 3, day => 1},
@@ -163,6 +205,9 @@ store(Config, Sup, Ids, Version, State) ->
 states(Reader, Sup) ->
     Add = fun(Id, State, All) -> [{Id, State} | All] end,
     in(Reader, fun() -> lists:sort(supervisorring:fold_states(Sup, Add, [])) end).
+
+command(Config, Args) ->
+    ring_cluster:command(maps:get(node, proplists:get_value(beam, Config)), Args).
 
 expect(Config, Script, Status, Part) ->
     {Exit, Text} = shell(Config, Script),

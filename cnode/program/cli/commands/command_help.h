@@ -42,7 +42,7 @@ class GroupedHelp final : public CLI::Formatter {
   static constexpr std::size_t kNameWidth = 12;
   static constexpr const char* kAboutIds = R"(
 Type an id as the application has it, such as 007, SKU42 or '{:user, 7}'. If both the number 42 and
-the string "42" exist, write 42. or '"42"'. Put -- before an id that begins with a dash.
+the string "42" exist, write 42. or '"42"'. Put -- before an id that is also a flag.
 )";
 
   static std::string example(const std::string& command) {

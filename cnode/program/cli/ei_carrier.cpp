@@ -130,19 +130,23 @@ bool EiCarrier::is_name_taken() const {
          greeting.ends_with("sok_simultaneous");
 }
 
-int connect_carrier(EiCarrier& carrier, std::uint16_t port, std::chrono::milliseconds timeout) {
+int connect_carrier(EiCarrier& carrier, const std::vector<std::string>& addresses,
+                    std::uint16_t port, std::chrono::milliseconds timeout) {
   const auto until = Clock::now() + timeout;
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  if (::getaddrinfo(carrier.host.c_str(), std::to_string(port).c_str(), &hints, &found) != 0)
-    return EHOSTUNREACH;
-  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> addresses(found, ::freeaddrinfo);
+  hints.ai_flags = AI_NUMERICHOST;
+
   int error = EHOSTUNREACH;
-  for (const addrinfo* each = found; each != nullptr && error != 0; each = each->ai_next) {
-    carrier.socket = FileDescriptor(os::private_socket(each->ai_family, SOCK_STREAM));
+  for (const std::string& text : addresses) {
+    addrinfo* parsed = nullptr;
+    if (::getaddrinfo(text.c_str(), std::to_string(port).c_str(), &hints, &parsed) != 0) continue;
+    const std::unique_ptr<addrinfo, void (*)(addrinfo*)> address(parsed, ::freeaddrinfo);
+
+    carrier.socket = FileDescriptor(os::private_socket(address->ai_family, SOCK_STREAM));
     if (carrier.socket) ::fcntl(carrier.socket.get(), F_SETFL, O_NONBLOCK);
-    error = carrier.socket ? connect_socket(carrier.socket.get(), *each, until) : errno;
+    error = carrier.socket ? connect_socket(carrier.socket.get(), *address, until) : errno;
+    if (error == 0) break;
   }
   return error;
 }

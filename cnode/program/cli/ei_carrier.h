@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "otp/util/file_descriptor.h"
 #include "program/net/tls.h"
@@ -27,8 +28,10 @@ struct EiCarrier {
   bool is_name_taken() const;
 };
 
-// Opens the TCP connection, to the first address of the host that accepts. Returns 0 or an errno.
-int connect_carrier(EiCarrier&, std::uint16_t port, std::chrono::milliseconds timeout);
+// Opens the TCP connection, to the first of the host's addresses that accepts. Returns 0 or an
+// errno.
+int connect_carrier(EiCarrier&, const std::vector<std::string>& addresses, std::uint16_t port,
+                    std::chrono::milliseconds timeout);
 
 ei_socket_callbacks* ei_carrier_callbacks();
 

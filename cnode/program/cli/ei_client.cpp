@@ -13,6 +13,7 @@
 #include "api/admin/encoded_request.h"
 #include "program/cli/ei_carrier.h"
 #include "program/net/epmd_lookup.h"
+#include "program/net/host_lookup.h"
 #include "program/net/transient_name.h"
 #include "supervisorring/external_format.h"
 
@@ -36,14 +37,16 @@ struct Buffer {
   ~Buffer() { ei_x_free(&x); }
 };
 
-Result<std::uint16_t> port_of(const EiTarget& target, std::chrono::milliseconds timeout) {
-  const auto port =
-      look_up_node_port(target.node.host, target.epmd_port, target.node.alive, timeout);
+Result<std::uint16_t> port_of(const EiTarget& target, const std::vector<std::string>& addresses,
+                              std::chrono::milliseconds timeout) {
+  const auto port = look_up_node_port(addresses, target.epmd_port, target.node.alive, timeout);
   if (port && *port != 0) return *port;
   if (target.node_port != 0) return target.node_port;
-  if (!port) return Error{"cannot reach " + target.node.whole() + ": " + port.error()};
-  return Error{"no node " + target.node.whole() + " is known to the epmd at " + target.node.host +
-               ":" + std::to_string(target.epmd_port)};
+
+  const std::string epmd = target.node.host + ":" + std::to_string(target.epmd_port);
+  if (port) return Error{"no node " + target.node.whole() + " is known to the epmd at " + epmd};
+  return Error{"cannot reach " + target.node.whole() + ": no epmd answers at " + epmd + ": " +
+               port.error()};
 }
 
 std::string why_not_connected(int error, const std::string& name) {
@@ -93,7 +96,9 @@ Result<EiClient> EiClient::connect(const EiTarget& target, std::chrono::millisec
   if (ei_init() != 0) return Error{"erl_interface cannot be initialised"};
   auto impl = std::make_unique<Impl>();
   impl->node = target.node.whole();
-  const auto port = port_of(target, timeout);
+  const auto addresses = look_up_host(target.node.host, timeout);
+  if (!addresses) return Error{"cannot reach " + impl->node + ": " + addresses.error()};
+  const auto port = port_of(target, *addresses, timeout);
   if (!port) return Error{port.error()};
   // The node may not have noticed yet that the last holder of a name has gone.
   constexpr std::size_t kMostNamesTried = 64;
@@ -102,7 +107,7 @@ Result<EiClient> EiClient::connect(const EiTarget& target, std::chrono::millisec
     const TransientName& name = impl->names.emplace_back("ringnode_");
     if (!initialise(impl->ec, name.alive(), target.cookie, impl->carrier))
       return Error{"erl_interface cannot be initialised"};
-    if (const int error = connect_carrier(impl->carrier, *port, timeout))
+    if (const int error = connect_carrier(impl->carrier, *addresses, *port, timeout))
       return Error{why_not_connected(error, impl->node)};
     erl_errno = 0;
     in_addr unused{};

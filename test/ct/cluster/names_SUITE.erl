@@ -39,6 +39,11 @@ a_name_makes_a_ring(Config) ->
     [One, Two] = [program(Config, I) || I <- [1, 2]],
     %% Silence, and an answer without them: neither may start a ring.
     [eventually(fun() -> failures(Each) > 0 end, 10000) || Each <- [One, Two]],
+    %% The resolver would wait for a second, and then fail with a reason of its own.
+    Ready = run(Config, 1, [ring_cluster:executable(), "ready", "--name", "ring@ring.test",
+                            "--cookie-file", ring_cluster:cookie_file(), "--timeout", "50ms"]),
+    ?assertEqual(9, ring_cluster:await_exit(Ready, 20000)),
+    ?assertMatch({match, _}, re:run(ring_cluster:log(Ready), "DNS did not answer for ring.test")),
     Server ! {answers, []},
     ?assertMatch({13, _}, ask(Config, 1, "ready")),
     Server ! {answers, [1, 2]},

@@ -18,6 +18,20 @@ TEST(Cookie, AFileThatOthersCanReadIsRefused) {
   EXPECT_EQ(read_cookie_file(temporary.file("cookie", "secret", 0400)).value(), "secret");
 }
 
+TEST(Cookie, TheOpenFileOfAReleaseIsTakenWithAWarning) {
+  TemporaryDirectory temporary;
+  const std::string file = temporary.file("COOKIE", "secret", 0644);
+  std::string warning;
+  const auto warn = [&](const std::string& line) { warning = line; };
+  EXPECT_FALSE(read_cookie_file(file, warn));
+
+  temporary.file("start_erl.data", "13.1 0.1.0");
+  EXPECT_FALSE(read_cookie_file(temporary.file("other", "secret", 0644), warn));
+  EXPECT_EQ(warning, "");
+  EXPECT_EQ(find_cookie({file, std::nullopt, std::nullopt}, warn).value(), "secret");
+  EXPECT_NE(warning.find("accessible to others (mode 0644)"), std::string::npos) << warning;
+}
+
 TEST(Cookie, TheEndOfTheLineIsNotPartOfIt) {
   TemporaryDirectory temporary;
   EXPECT_EQ(read_cookie_file(temporary.file("cookie", "secret\n")).value(), "secret");

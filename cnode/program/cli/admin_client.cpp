@@ -2,7 +2,8 @@
 
 #include <algorithm>
 #include <array>
-#include <ostream>
+#include <iostream>
+#include <utility>
 
 #include "api/admin/id_readings.h"
 #include "cluster/member/supervisor_definition.h"
@@ -10,11 +11,20 @@
 #include "program/net/epmd_port.h"
 
 namespace supervisorring::admin {
+namespace {
+
+// A command may connect several times.
+void warn_of_cookie_once(const std::string& warning) {
+  static bool has_warned = false;
+  if (!std::exchange(has_warned, true)) std::cerr << "warning: " << warning << '\n';
+}
+
+}  // namespace
 
 std::variant<EiClient, Refusal> connect(const AdminOptions& options) {
   const auto name = parse_node_name(options.name);
   if (!name) return Refusal{ExitStatus::usage, name.error()};
-  const auto cookie = find_cookie(cookie_sources(options.cookie_file));
+  const auto cookie = find_cookie(cookie_sources(options.cookie_file), warn_of_cookie_once);
   if (!cookie) return Refusal{ExitStatus::usage, cookie.error()};
   const auto port = epmd_port(options.epmd_port);
   if (!port) return Refusal{ExitStatus::usage, port.error()};

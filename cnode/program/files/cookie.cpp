@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
+#include <filesystem>
 #include <vector>
 
 #include "otp/util/file_descriptor.h"
@@ -36,6 +37,13 @@ std::vector<std::string> cookie_files(const CookieSources& sources) {
   return files;
 }
 
+// `mix release` writes that file for everybody to read, and the release's nodes use it as it is.
+bool is_cookie_of_release(const std::string& path) {
+  std::error_code unresolved;
+  const std::filesystem::path file = std::filesystem::canonical(path, unresolved);
+  return file.filename() == "COOKIE" && is_there(file.parent_path() / "start_erl.data");
+}
+
 }  // namespace
 
 CookieSources cookie_sources(std::string file) {
@@ -46,21 +54,21 @@ CookieSources cookie_sources(std::string file) {
   return sources;
 }
 
-Result<std::string> find_cookie(const CookieSources& sources) {
+Result<std::string> find_cookie(const CookieSources& sources, const CookieWarning& warn) {
   if (const std::string file = typed_path(sources.file); !file.empty())
-    return read_cookie_file(file);
+    return read_cookie_file(file, warn);
   if (sources.release_cookie) return check_cookie(*sources.release_cookie, "RELEASE_COOKIE");
   const std::vector<std::string> files = cookie_files(sources);
   if (files.empty())
     return Error{
         "no cookie: give --cookie-file, or set RELEASE_COOKIE or HOME (for ~/.erlang.cookie)"};
   if (const auto file = std::ranges::find_if(files, is_there); file != files.end())
-    return read_cookie_file(*file);
+    return read_cookie_file(*file, warn);
   return Error{"no cookie: --cookie-file is not given, RELEASE_COOKIE is not set and there is no " +
                files[0] + (files.size() > 1 ? " or " + files[1] : "")};
 }
 
-Result<std::string> read_cookie_file(const std::string& path) {
+Result<std::string> read_cookie_file(const std::string& path, const CookieWarning& warn) {
   FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
   if (!file) return system_error("cookie file " + path);
   struct stat status {};
@@ -69,8 +77,10 @@ Result<std::string> read_cookie_file(const std::string& path) {
   if ((status.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
     std::array<char, 8> mode{};
     std::snprintf(mode.data(), mode.size(), "%04o", static_cast<unsigned>(status.st_mode & 07777));
-    return Error{"cookie file " + path + " is accessible to others (mode " + mode.data() +
-                 "): chmod 600 " + path};
+    const std::string complaint = "cookie file " + path + " is accessible to others (mode " +
+                                  mode.data() + "): chmod 600 " + path;
+    if (!is_cookie_of_release(path)) return Error{complaint};
+    if (warn) warn(complaint);
   }
   std::array<char, 4096> buffer{};
   const ssize_t size = ::read(file.get(), buffer.data(), buffer.size());

@@ -2,9 +2,10 @@
 //
 // find_cookie() takes the first that is given: --cookie-file, RELEASE_COOKIE, ~/.erlang.cookie,
 // ~/.config/erlang/.erlang.cookie, the cookie of the service `ringnode`. As OTP does, it refuses a
-// file that others can read. The cookie is never printed.
+// file that others can read, except the COOKIE of a Mix release. The cookie is never printed.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -20,11 +21,13 @@ struct CookieSources {
   std::optional<std::string> config_home = {};  // the environment's XDG_CONFIG_HOME
 };
 
+using CookieWarning = std::function<void(const std::string&)>;
+
 // With those of this process's environment.
 CookieSources cookie_sources(std::string file);
-Result<std::string> find_cookie(const CookieSources&);
+Result<std::string> find_cookie(const CookieSources&, const CookieWarning& = {});
 
-Result<std::string> read_cookie_file(const std::string& path);
+Result<std::string> read_cookie_file(const std::string& path, const CookieWarning& = {});
 // `where`: what the message says of its origin.
 Result<std::string> check_cookie(std::string_view text, const std::string& where);
 

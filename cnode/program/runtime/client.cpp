@@ -35,7 +35,11 @@ NodeConfig client_config(const ClientOptions& options, const TransientName& unna
   const std::string_view name = typed_text(options.name);
   config.name = name.empty() ? unnamed.alive() + "@127.0.0.1"
                              : valid_option("name", parse_node_name(name)).whole();
-  config.cookie = valid_option("cookie_file", find_cookie(cookie_sources(options.cookie_file)));
+  const auto warn = [](const std::string& line) {
+    std::clog << "supervisorring: " << line << '\n';
+  };
+  config.cookie =
+      valid_option("cookie_file", find_cookie(cookie_sources(options.cookie_file), warn));
   config.epmd_port = valid_option("epmd_port", epmd_port(options.epmd_port));
   config.node_port = options.node_port;
   config.tick_time = options.tick_time;

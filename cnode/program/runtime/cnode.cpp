@@ -86,11 +86,11 @@ std::variant<Settings, StartFailure> check(const CNodeOptions& options, const Lo
   if (!allow) return usage("allow " + allow.error());
   auto operators = NodeList::parse(options.operators);
   if (!operators) return usage("operators " + operators.error());
-  const auto cookie = find_cookie(cookie_sources(options.cookie_file));
+  const auto warn = [log](const std::string& line) { log(LogLevel::warning, line); };
+  const auto cookie = find_cookie(cookie_sources(options.cookie_file), warn);
   if (!cookie) return usage(cookie.error());
   if (!options.tls.empty()) {
-    auto tls =
-        Tls::open(options.tls, [log](const std::string& line) { log(LogLevel::warning, line); });
+    auto tls = Tls::open(options.tls, warn);
     if (!tls) return usage("tls: " + tls.error());
     settings.tls = std::move(*tls);
     settings.node.handshake_header = kTlsHandshakeHeader;

@@ -43,6 +43,27 @@ TEST_F(ContainerMemory, AContainerOfVersion1SeesItsGroupAsTheRoot) {
   EXPECT_EQ(os::container_memory(root).left(), 200U);
 }
 
+TEST_F(ContainerMemory, AContainerOfVersion1HasTheLimitOfItsPod) {
+  write("proc/self/cgroup", "4:memory:/pod/1f\n");
+  write("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
+  write("sys/fs/cgroup/memory/memory.usage_in_bytes", "900\n");
+  write("sys/fs/cgroup/memory/memory.stat", "hierarchical_memory_limit 9223372036854771712\n");
+  EXPECT_EQ(os::container_memory(root).limit, 0U);
+
+  write("sys/fs/cgroup/memory/memory.stat", "rss 1\nhierarchical_memory_limit 1000\n");
+  EXPECT_EQ(os::container_memory(root).left(), 100U);
+}
+
+TEST_F(ContainerMemory, TheLowerOfTheThrottleAndTheLimitCounts) {
+  write("proc/self/cgroup", "0::/\n");
+  write("sys/fs/cgroup/memory.max", "max\n");
+  write("sys/fs/cgroup/memory.high", "1000\n");
+  EXPECT_EQ(os::container_memory(root).limit, 1000U);
+
+  write("sys/fs/cgroup/memory.max", "800\n");
+  EXPECT_EQ(os::container_memory(root).limit, 800U);
+}
+
 }  // namespace
 }  // namespace supervisorring
 #endif

@@ -53,7 +53,7 @@ std::optional<std::string> line_after(const std::string& text, const std::string
   return text.substr(begin, text.find('\n', begin) - begin);
 }
 
-// The two versions of cgroups differ only in these names.
+// The two versions of cgroups have these under different names.
 struct CgroupFiles {
   const char *controller, *limit, *usage, *stat_prefix;
 };
@@ -66,12 +66,19 @@ ResourceUsage memory_of_cgroup(const std::string& folder, const CgroupFiles& fil
     return std::strtoull(text.c_str(), nullptr, 10);
   };
 
+  // Version 2 throttles a group at memory.high. Version 1 has the lowest limit of the enclosing
+  // groups in memory.stat, which is all that a container sees of them.
+  const std::string stat = '\n' + read_proc_file(folder + "/memory.stat");
   // Without a limit, version 2 has "max" and version 1 nearly the largest number.
-  const std::uint64_t limit = number(read_proc_file(folder + files.limit));
-  if (limit == 0 || limit > INT64_MAX / 2) return {};
+  constexpr std::uint64_t kNoLimit = INT64_MAX / 2;
+  std::uint64_t limit = kNoLimit;
+  for (const std::string& text :
+       {read_proc_file(folder + files.limit), read_proc_file(folder + "/memory.high"),
+        line_after(stat, "\nhierarchical_memory_limit ").value_or("")})
+    if (const std::uint64_t bytes = number(text); bytes > 0) limit = std::min(limit, bytes);
+  if (limit == kNoLimit) return {};
 
   std::uint64_t used = number(read_proc_file(folder + files.usage));
-  const std::string stat = read_proc_file(folder + "/memory.stat");
   for (const std::string cache : {"active_file ", "inactive_file ", "slab_reclaimable "})
     used -= std::min(used, number(line_after(stat, files.stat_prefix + cache).value_or("")));
   return {used, limit};

@@ -17,12 +17,12 @@
 is_abnormal({shutdown, _}) -> false;
 is_abnormal(Reason) -> Reason =/= normal andalso Reason =/= shutdown.
 
-%% Returns what cnode/otp/term/failure_summary.h needs of a reason, which may hold a large state.
+%% Returns the part of a reason that the status shows. The whole may hold a large state.
 -spec brief_reason(Reason :: term()) -> term().
 brief_reason({Reason, [{_, _, _, _} | _] = Stack}) when length(Stack) > 0 ->
     {brief_reason(Reason), [without_arguments(Frame) || Frame <- lists:sublist(Stack, 2)]};
 brief_reason(#{'__exception__' := true} = Exception) ->
-    abridged(maps:with(['__struct__', key], Exception));
+    abridged(maps:with(['__struct__', key, message], Exception));
 brief_reason({badkey, Key, _Map}) ->
     brief_reason({badkey, Key});
 brief_reason(Reason) ->

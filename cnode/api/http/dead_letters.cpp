@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "api/http/json.h"
+#include "otp/term/failure_summary.h"
 #include "otp/term/reason_text.h"
 
 namespace supervisorring {
@@ -17,14 +18,16 @@ Term shown_dead_letter(const Term& entry) {
   const Term* const timer = entry.find("name");
   const std::string source =
       timer != nullptr ? "timer " + to_text(*timer, 300) : "from " + to_text(entry.at("from"), 300);
+  std::string reason = text_of(entry.at("reason"));
+  if (is_exit_text(reason)) reason = "...";
   return Term::map({{atom("id"), binary(to_text(entry.at("id"), 2'000))},
                     // It is text, since JSON numbers have only 53 bits.
                     {atom("number"), binary(to_text(entry.at("number")))},
                     {atom("at"), entry.at("at")},
                     {atom("source"), binary(redacted(source, Disclosure::all_but_structs))},
                     {atom("message"), entry.at("message")},
-                    {atom("summary"), binary(short_reason(text_of(entry.at("reason"))))},
-                    {atom("reason"), entry.at("reason")}});
+                    {atom("summary"), binary(short_reason(reason))},
+                    {atom("reason"), binary(reason)}});
 }
 
 // Each step asks for a page of ids, or for the entries of one id.

@@ -58,18 +58,31 @@ Question refuse(unsigned status, const std::string& why) {
 
 // The functions of the API return whole reasons, but the HTTP port has no authentication.
 Term with_reasons_summarized(const Term& term) {
-  if (term.is_proper_list()) {
+  if (term.is_binary()) return binary(without_exit_text(term.bytes()));
+  if (term.is_proper_list() || term.is_tuple()) {
     std::vector<Term> items;
     for (const Term& item : term.elements()) items.push_back(with_reasons_summarized(item));
-    return Term::list(std::move(items));
+    return term.is_tuple() ? Term::tuple(std::move(items)) : Term::list(std::move(items));
   }
   if (!term.is_map()) return term;
 
+  const Term* const state = term.find("state");
+  const auto summary =
+      state != nullptr && state->is_atom("quarantined") ? own_failure_summary : failure_summary;
   std::vector<Term::Pair> pairs(term.pairs().begin(), term.pairs().end());
+  std::erase_if(pairs, [](const Term::Pair& pair) { return pair.first.is_atom("whole_reason"); });
   for (auto& [key, value] : pairs) {
-    if (key.is_atom("reason") && !value.is_atom()) value = binary(failure_summary(value));
-    else if (!key.is_atom("id")) value = with_reasons_summarized(value);
+    if (key.is_atom("reason") && !value.is_atom()) value = binary(summary(value));
+    if (!key.is_atom("id")) value = with_reasons_summarized(value);
   }
+  return Term::map(std::move(pairs));
+}
+
+// The dashboard takes no reason from a status, but it shows the log.
+Term with_log_summarized(const Term& overview) {
+  std::vector<Term::Pair> pairs(overview.pairs().begin(), overview.pairs().end());
+  for (auto& [key, value] : pairs)
+    if (key.is_atom("log")) value = with_reasons_summarized(value);
   return Term::map(std::move(pairs));
 }
 
@@ -141,7 +154,7 @@ Question read_get(std::string_view target) {
             }};
   if (path == "/state")
     return {{{"overview", {}}}, [](const auto& answers) {
-              return HttpAnswer{200, kJson, state_text(answers[0])};
+              return HttpAnswer{200, kJson, state_text(with_log_summarized(answers[0]))};
             }};
   if (path == "/child") return child(target);
   if (path == "/children")

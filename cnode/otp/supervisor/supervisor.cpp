@@ -486,9 +486,11 @@ void Supervisor::report_shutdown(const Child& child, const Term& reason) {
 
 void Supervisor::report_error(std::string_view what, const Child& child, const Term& reason) {
   std::string text(what);
-  // A server has logged its own crash, as far as its format_status/1 allows.
+  // A server has logged its own crash, as far as its format_status/1 allows. A bare text may
+  // be an error of the store, which nobody else logs. The HTTP port cuts it off.
+  const bool is_summarized = child.spec->is_on_demand() && !reason.is_binary();
   text += ": child " + to_text(child.spec->id, 200) + " of " + to_text(name_, 200) + ": " +
-          (child.spec->is_on_demand() ? failure_summary(reason) : redacted_text(reason, 500));
+          (is_summarized ? failure_summary(reason) : redacted_text(reason, 500));
   effects_.push_back(SupReport{SupReport::Level::error, std::move(text)});
 }
 

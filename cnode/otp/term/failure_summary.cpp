@@ -10,7 +10,7 @@ namespace supervisorring {
 namespace {
 
 constexpr std::string_view kCppException = "C++ exception", kElixirPrefix = "Elixir.";
-constexpr std::size_t kSummaryTextBytes = 300;
+constexpr std::size_t kSummaryTextBytes = 300, kWholeReasonBytes = 2'000;
 constexpr int kMaxNestedReasons = 6;
 // The first frame is often in a library, and the second in the application.
 constexpr std::size_t kShownFrames = 2;
@@ -21,6 +21,18 @@ constexpr std::array kWrapsValue{"badmatch", "case_clause", "badmap", "badrecord
                                  "bad_return_value"};
 // This project words the text that follows one of these.
 constexpr std::array kWrapsText{"not_saved", "bad_state", "backlog_full", "quarantined"};
+// A start fails with a bare text if the state cannot be restored. Only its beginning tells such a
+// text from that of an application.
+constexpr std::array kOwnOpenings{"the saved state of child ",
+                                  "the saved part ",
+                                  "the epoch of child ",
+                                  "its saved state ",
+                                  "the new instance ended: ",
+                                  "no_quorum",
+                                  "store_unavailable",
+                                  "not_replicated",
+                                  "superseded",
+                                  "{held_by,"};
 
 bool has_tag_among(const Term& reason, const auto& tags) {
   return std::ranges::any_of(tags, [&](const char* tag) { return reason.is_tagged(tag, 2); });
@@ -106,9 +118,31 @@ std::string summary_within(const Term& reason, int depth) {
 
 }  // namespace
 
-// The store and the start of a C++ child give their errors as text.
 std::string failure_summary(const Term& reason) {
+  const auto opens = [&](const char* opening) { return reason.bytes().starts_with(opening); };
+  if (reason.is_binary() && std::ranges::none_of(kOwnOpenings, opens)) return "a string reason";
+  return own_failure_summary(reason);
+}
+
+std::string own_failure_summary(const Term& reason) {
   return reason.is_binary() ? without_operand(reason) : summary_within(reason, kMaxNestedReasons);
+}
+
+std::string whole_reason(const Term& reason) { return to_text(reason, kWholeReasonBytes); }
+
+bool is_exit_text(std::string_view printed) {
+  printed.remove_prefix(std::min(printed.find_first_not_of('{'), printed.size()));
+  return printed.starts_with("<<") || printed.starts_with('"');
+}
+
+std::string without_exit_text(std::string_view line) {
+  constexpr std::string_view kColon = ": ";
+  for (std::size_t at = line.find(kColon); at != std::string_view::npos;
+       at = line.find(kColon, at)) {
+    at += kColon.size();
+    if (is_exit_text(line.substr(at))) return std::string(line.substr(0, at)) + "...";
+  }
+  return std::string(line);
 }
 
 std::string_view without_what(std::string_view text) {

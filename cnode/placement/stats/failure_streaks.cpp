@@ -20,7 +20,7 @@ void FailureStreaks::failed(Failure failure, std::uint64_t count, Instant now) {
   of_all_.add(now, count);
   successes_owed_ += count * kSuccessesPerFailure;
 
-  OfId entry{{}, std::move(failure.reason)};
+  OfId entry{{}, std::move(failure.reason), std::move(failure.whole_reason)};
   if (const auto known = by_id_.find(failure.id); known != by_id_.end())
     entry.streak = known->second.streak;
   entry.streak.add(now, count);
@@ -43,7 +43,7 @@ void FailureStreaks::end_streak_of(const Term& id) {
 std::vector<FailureStreaks::Failure> FailureStreaks::where(const auto& holds) const {
   std::vector<Failure> found;
   for (const auto& [id, entry] : by_id_)
-    if (holds(entry.streak)) found.push_back({id, entry.reason});
+    if (holds(entry.streak)) found.push_back({id, entry.reason, entry.whole_reason});
   std::ranges::reverse(found);
   return found;
 }

@@ -29,6 +29,7 @@ class FailureStreaks {
   struct Failure {
     Term id;
     std::string reason;
+    std::string whole_reason = {};  // It may be given where `reason` is a summary.
   };
 
   explicit FailureStreaks(std::uint64_t fewest_failures) : fewest_failures_(fewest_failures) {}
@@ -53,7 +54,7 @@ class FailureStreaks {
  private:
   struct OfId {
     Streak streak;
-    std::string reason;
+    std::string reason, whole_reason;
   };
 
   bool keeps_failing(const Streak& streak, Instant now) const {

@@ -48,12 +48,14 @@ void ServerFailures::activated(const Term& id, Instant now) {
   uninitialized_.forget(id);
 }
 
-void ServerFailures::cannot_activate(const Term& id, std::string reason, Instant now) {
-  unstarted_.failed({id, std::move(reason)}, 1, now);
+void ServerFailures::cannot_activate(const Term& id, std::string reason, Instant now,
+                                     std::string whole_reason) {
+  unstarted_.failed({id, std::move(reason), std::move(whole_reason)}, 1, now);
 }
 
-void ServerFailures::cannot_initialize(const Term& id, std::string reason, Instant now) {
-  uninitialized_.failed({id, std::move(reason)}, 1, now);
+void ServerFailures::cannot_initialize(const Term& id, std::string reason, Instant now,
+                                       std::string whole_reason) {
+  uninitialized_.failed({id, std::move(reason), std::move(whole_reason)}, 1, now);
 }
 
 void ServerFailures::crashed(const Term& id, Crashes crashes, Instant now) {
@@ -62,7 +64,8 @@ void ServerFailures::crashed(const Term& id, Crashes crashes, Instant now) {
   counts.served += std::min(crashes.served, crashes.count * kMostServedForEachCrash);
 
   if (crashes.served > 0) crashed_.end_streak_of(id);
-  crashed_.failed({id, std::move(crashes.reason)}, crashes.count, now);
+  crashed_.failed({id, std::move(crashes.reason), std::move(crashes.whole_reason)}, crashes.count,
+                  now);
 }
 
 void ServerFailures::saved(const Term& id, Instant now) {
@@ -152,9 +155,9 @@ std::vector<ServerFailures::Finding> ServerFailures::of_work(Instant now) const 
 // These are the latest ids that have the same reason as the very last one.
 std::vector<std::string> ServerFailures::Finding::named_ids() const {
   std::vector<std::string> ids;
-  for (const auto& [id, reason] : failures)
-    if (ids.size() < kNamedFailingIds && reason == failures.front().reason)
-      ids.push_back(to_text(id, 100));
+  for (const FailureStreaks::Failure& each : failures)
+    if (ids.size() < kNamedFailingIds && each.reason == failures.front().reason)
+      ids.push_back(to_text(each.id, 100));
   return ids;
 }
 
@@ -169,11 +172,16 @@ std::string ServerFailures::Finding::text(const std::string& noun) const {
 Term ServerFailures::Finding::term(const std::string& noun) const {
   std::vector<Term> ids;
   for (const std::string& id : named_ids()) ids.push_back(binary(id));
-  return Term::map({{atom("kind"), atom(kind)},
-                    {atom("count"), Term::unsigned_integer(failures.size())},
-                    {atom("ids"), Term::list(std::move(ids))},
-                    {atom("text"), binary(text(noun))},
-                    {atom("lasting"), Term::boolean(is_lasting)}});
+  std::vector<Term::Pair> fields{{atom("kind"), atom(kind)},
+                                 {atom("count"), Term::unsigned_integer(failures.size())},
+                                 {atom("ids"), Term::list(std::move(ids))},
+                                 {atom("text"), binary(text(noun))},
+                                 {atom("lasting"), Term::boolean(is_lasting)}};
+
+  const FailureStreaks::Failure& last = failures.front();
+  if (!last.whole_reason.empty() && last.whole_reason != last.reason)
+    fields.emplace_back(atom("whole_reason"), binary(last.whole_reason));
+  return Term::map(std::move(fields));
 }
 
 // ---- reports ---------------------------------------------------------------------------------

@@ -27,12 +27,15 @@ class ServerFailures {
     std::uint64_t count = 0;
     std::uint64_t served = 0;  // the requests that have succeeded since the crashes before
     std::string reason;
+    std::string whole_reason = {};
   };
 
   void activated(const Term& id, Instant now);
-  void cannot_activate(const Term& id, std::string reason, Instant now);
+  void cannot_activate(const Term& id, std::string reason, Instant now,
+                       std::string whole_reason = {});
   // The application's code has failed for an id that is not known to have a saved state.
-  void cannot_initialize(const Term& id, std::string reason, Instant now);
+  void cannot_initialize(const Term& id, std::string reason, Instant now,
+                         std::string whole_reason = {});
   void crashed(const Term& id, Crashes, Instant now);
   void saved(const Term& id, Instant now);
   void not_saved(const Term& id, std::string reason, std::uint64_t count, Instant now);
@@ -50,7 +53,8 @@ class ServerFailures {
   // Returns a sentence about the server's last failure, or "".
   std::string failure_of(const Term& id, Instant now) const;
   // Returns the count `failing`, the text `delivery_error`, and the activations and crashes as
-  // `failures`, which is [#{kind, count, ids, text, lasting}].
+  // `failures`, which is [#{kind, count, ids, text, lasting}]. The key `whole_reason` is added if
+  // the text has only a summary of the first id's reason.
   std::vector<Term::Pair> figures(Instant now) const;
   // Returns such a list of the saves and calls.
   Term failing_work(Instant now) const;

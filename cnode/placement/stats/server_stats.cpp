@@ -67,7 +67,7 @@ void ServerStats::reported(const Term& id, const Term& load, Instant now) {
   const Term* const reason = load.is_map() ? load.find("reason") : nullptr;
   if (reason == nullptr) return;
   const std::string summary = failure_summary(*reason);
-  failures_.crashed(id, {count("crash"), count("served"), summary}, now);
+  failures_.crashed(id, {count("crash"), count("served"), summary, whole_reason(*reason)}, now);
   // A server refuses data beyond its limits itself, so the store sees no such save.
   if (reason->is_tagged("not_saved", 2) || reason->is_tagged("backlog_full", 2))
     failures_.not_saved(id, summary, count("crash"), now);

@@ -9,6 +9,7 @@
 
 #include "api/health/health.h"
 #include "api/health/phrases.h"
+#include "otp/term/failure_summary.h"
 #include "program/cli/fields.h"
 
 namespace supervisorring {
@@ -174,13 +175,40 @@ std::string counted(const Term& map, std::string_view key, std::string_view what
   return number > 0 ? ", " + std::to_string(number) + " " + std::string(what) : "";
 }
 
+// The texts of a status are also for the HTTP port, and so have only the summary of a reason.
+std::string reason_line(const std::string& whole) {
+  return "    reason: " + shown(binary(whole)) + "\n";
+}
+
+std::string reason_line_of(const Term& failed) {
+  const Term* const reason = field(failed, "reason");
+  return reason == nullptr || reason->is_atom() ? "" : reason_line(whole_reason(*reason));
+}
+
+std::string failing_servers(const Term& servers) {
+  std::string text;
+  for (const Term& finding : list_of(servers, "failures"))
+    if (const std::string whole = text_of(finding, "whole_reason", ""); !whole.empty())
+      text += "  " + text_of(finding, "text") + "\n" + reason_line(whole);
+  return text;
+}
+
+std::string ended_children(const Term& status) {
+  std::string text;
+  for (const Term& child : list_of(status, "stuck"))
+    if (const std::string line = reason_line_of(child);
+        !line.empty() && text_of(child, "callback", "").empty())
+      text += text_of(child, "pid") + " has ended, but its code has not returned\n" + line;
+  return text;
+}
+
 std::string failure(const Term& child) {
   const std::string state = text_of(child, "state");
   const std::string id = field(child, "id") ? to_text(child.at("id"), 200) : "?";
   if (state == "quarantined") return "  " + id + ": QUARANTINED: " + text_of(child, "text") + "\n";
   return "  " + id + (state == "backoff" ? ": CRASH LOOP: " : ": start failed: ") +
          text_of(child, "text") + "; next attempt in " + text_of(child, "next_attempt_ms") +
-         " ms\n";
+         " ms\n" + reason_line_of(child);
 }
 
 std::string supervisor(const Term& one, bool is_served) {
@@ -211,6 +239,7 @@ std::string supervisor(const Term& one, bool is_served) {
     for (const Term& load : list_of(*servers, "slowest"))
       text += "  " + text_of(load, "id") + ": " + text_of(load, "state") + ": " +
               phrase::load(load) + "\n";
+    text += failing_servers(*servers);
   }
   std::vector<Term> failing;
   for (const Term& child : list_of(one, "failures")) {
@@ -249,7 +278,7 @@ std::string serverring(const Term& name, const Term& one) {
 
 std::string status_text(const Term& status) {
   if (!status.is_map()) return to_text(status) + "\n";
-  std::string text = head(status) + members(status);
+  std::string text = head(status) + ended_children(status) + members(status);
   const bool is_served = text_of(status, "unavailable", "").empty();
   for (const Term& one : list_of(status, "supervisors")) text += supervisor(one, is_served);
   for (const Term& ring : list_of(status, "serverrings"))

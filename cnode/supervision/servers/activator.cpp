@@ -129,11 +129,11 @@ void Activator::note_failed_activation(ProcessContext& context, const Term& id,
   if (kind == ActivationFailure::shutdown) return;
 
   ServerFailures& failures = sup_.servers->failures();
-  const std::string summary = failure_summary(reason);
+  const std::string summary = failure_summary(reason), whole = whole_reason(reason);
   if (kind == ActivationFailure::refusal)
-    return failures.cannot_activate(id, summary, context.time().now);
+    return failures.cannot_activate(id, summary, context.time().now, whole);
   if (kind == ActivationFailure::exception)
-    failures.cannot_initialize(id, summary, context.time().now);
+    failures.cannot_initialize(id, summary, context.time().now, whole);
 
   // Only one read is open, so a flood of unknown ids hardly adds to the store's load.
   if (std::exchange(is_reading_failed_id_, true)) return;
@@ -141,7 +141,7 @@ void Activator::note_failed_activation(ProcessContext& context, const Term& id,
     is_reading_failed_id_ = false;
     const auto instance = sup_.local->find(id);
     if (read && !read.value().is_nil() && !(instance && instance->pid.is_pid()))
-      sup_.servers->failures().cannot_activate(id, summary, own.time().now);
+      sup_.servers->failures().cannot_activate(id, summary, own.time().now, whole);
   };
   read_record(context, id, judge);
 }

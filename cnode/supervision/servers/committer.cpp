@@ -27,7 +27,7 @@ Store::Answer counting_save(ProcessContext& context, const SupervisorState& sup,
       stats->limits().state_saved(id, part, bytes, now);
       if (of_server == OfServer::yes) stats->saved(id, bytes, now - began, now);
     } else if (!result.is(StoreError::needs_whole)) {
-      stats->failures().not_saved(id, failure_summary(result.reason()), 1, now);
+      stats->failures().not_saved(id, own_failure_summary(result.reason()), 1, now);
     }
     then(in, result);
   };

@@ -52,6 +52,7 @@ operators_see_it(Config) ->
     end,
     Command = fun(Args) -> ring_cluster:command(Node, Args) end,
     Shows(fun() -> Command(["status"]) end, "bad: CRASH LOOP: shutdown: bad_row; next attempt in"),
+    Shows(fun() -> Command(["status"]) end, " ms\n    reason: {shutdown,bad_row}\n"),
     Shows(fun() -> Command(["explain", "looping_sup", "bad"]) end, "bad_row; next try in \\d+ ms"),
     Shows(fun() -> http_kit:get(Port, "/metrics") end,
           "next_attempt_seconds{.*id=\"bad\",state=\"backoff\",reason=\"shutdown\"}"),

@@ -14,6 +14,7 @@ all() -> [{group, embedded}, {group, postgres}].
 groups() ->
     [{embedded, [servers_are_counted_on_all_members, stuck_servers_are_named,
                  dead_letters_are_listed, hidden_fields_stay_hidden, failing_servers_are_named,
+                 the_text_of_an_exit_needs_the_cookie,
                  a_taken_port_is_tried_again, a_stop_does_not_wait_for_a_saved_server]},
      {postgres, [a_damaged_row_counts_until_it_is_repaired, dead_letters_are_listed,
                  failing_servers_are_named, a_stop_does_not_wait_for_a_saved_server]}].
@@ -134,6 +135,50 @@ failing_servers_are_named(Config) ->
         await_page(Port, "/metrics", lists:concat(["failure_info.*", Sup, Summary])),
         ?assertMatch({200, _}, http_kit:get(Port, "/health/ready"))
     end).
+
+%% A server fails to activate, to answer and to take a message, and a listed child fails to start.
+the_text_of_an_exit_needs_the_cookie(_Config) ->
+    Port = free_port:reserve(),
+    [#{node := Node} = Member] = dropin_kit:members(["shy"], #{http => http_kit:address(Port)}),
+    Code = "init(0) -> exit(<<\"horse0\">>); init(_) -> {ok, 0}. "
+           "handle_cast(_, _) -> exit(<<\"horse1\">>). "
+           "handle_call(raise, _, _) -> error(#{'__exception__' => true, message => <<\"pony\">>,"
+           "                                    '__struct__' => 'Elixir.RuntimeError'}); "
+           "handle_call(exit, _, _) -> exit(<<\"horse2\">>); "
+           "handle_call(tell, _, N) -> "
+           "  {reply, supervisorring_server:tell(shy, 2, hi, #{attempts => 1}), N}. "
+           "start() -> case persistent_term:get(shy, first) of "
+           "  first -> persistent_term:put(shy, again), gen_server:start_link(shy, 1, []); "
+           "  again -> {error, <<\"horse3\">>} end. ",
+    ring_cluster:in(Member, fun() -> dropin_kit:define(shy, Code) end),
+    server_kit:supervise(Member, [{name, shy}, {on_demand, shy}]),
+    server_kit:supervise(Member, [{name, listed}, {on_crash_loop, backoff}]),
+    Call = fun(Ids, Request) ->
+        ring_cluster:in(Member, fun() ->
+            [catch supervisorring:call(shy, Id, Request, 30000) || Id <- Ids]
+        end)
+    end,
+    Shows = fun(Reason) ->
+        eventually(fun() -> matches(ring_cluster:status(Node), "\n    reason: .*" ++ Reason) end,
+                   true)
+    end,
+
+    Call(lists:seq(10, 21), raise),
+    Shows("pony"),
+    Call([1], tell),
+    await_page(Port, "/dead_letters?sup=shy", "reason"),
+    Call([0 | lists:seq(10, 21)], exit),
+    ring_cluster:in(Member, fun() ->
+        {ok, Pid} = supervisorring:start_child(listed, #{id => 1, start => {shy, start, []}}),
+        exit(Pid, kill)
+    end),
+    lists:foreach(Shows, ["horse0", "horse2", "horse3"]),
+
+    [begin
+         {200, Page} = http_kit:get(Port, Path),
+         ?assertNot(matches(Page, "horse|pony"), Page)
+     end || Path <- ["/status", "/state", "/metrics", "/health/live", "/dead_letters?sup=shy",
+                     "/child?sup=shy&id=0", "/child?sup=shy&id=21", "/child?sup=listed&id=1"]].
 
 a_taken_port_is_tried_again(_Config) ->
     Port = free_port:reserve(),

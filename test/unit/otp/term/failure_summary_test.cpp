@@ -22,11 +22,25 @@ TEST(FailureSummary, ShowsNoValue) {
   for (const std::string reason :
        {"{{badmatch, #{a => secret}}, [{m, f, [secret], []}]}", "{case_clause, secret}",
         "{badkey, total, #{a => secret}}", R"({badkey, <<"secret">>})", "[secret]",
-        "{bad_return_value, {ok, secret}}", R"({shutdown, <<"secret">>})",
+        "{bad_return_value, {ok, secret}}", R"({shutdown, <<"secret">>})", R"(<<"secret">>)",
         "{badmatch, {user, secret, []}}", "{{badmatch, [{user, secret, 1, []}]}, [{m, f, 0, []}]}",
         R"(#{'__struct__' => 'Elixir.RuntimeError', message => <<"secret">>})",
         R"({cpp_exception, <<"expected an integer, got secret">>})"})
     EXPECT_EQ(summary_of_text(reason).find("secret"), std::string::npos) << reason;
+}
+
+TEST(FailureSummary, TheTextOfTheStoreStays) {
+  const std::string damage = "the saved state of child 1 of pool is damaged";
+  EXPECT_EQ(failure_summary(binary(damage)), damage);
+  EXPECT_EQ(failure_summary(binary("no_quorum")), "no_quorum");
+  EXPECT_EQ(own_failure_summary(binary("PostgreSQL: disk full")), "PostgreSQL: disk full");
+}
+
+TEST(FailureSummary, ALineIsCutAtTheTextOfAnExit) {
+  EXPECT_EQ(without_exit_text(R"(start_error: child <<"a">> of s: <<"secret">>)"),
+            R"(start_error: child <<"a">> of s: ...)");
+  EXPECT_EQ(without_exit_text(R"(it ended: {"secret",[]})"), "it ended: ...");
+  EXPECT_EQ(without_exit_text("it ended: {shutdown,bad_row}"), "it ended: {shutdown,bad_row}");
 }
 
 TEST(FailureSummary, ALabelLacksTheTextOfAnException) {

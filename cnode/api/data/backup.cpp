@@ -176,8 +176,9 @@ struct PageImport {
   Imports::Overwrite overwrite;
   RpcDone done;
   bool is_paused;  // The command of release 0.4 does not ask for that.
+  bool lists_skipped = false;
   std::size_t next = 0;
-  std::int64_t skipped = 0;
+  std::vector<Term> skipped = {};  // their positions
 };
 
 void import_rest(ProcessContext& context, const BackupParts& parts,
@@ -185,19 +186,25 @@ void import_rest(ProcessContext& context, const BackupParts& parts,
   std::span<const BackupRecord> slice = std::span(page->records).subspan(page->next);
   slice =
       slice.first(std::min(slice.size(), parts.stores.store.imports().max_records_per_import()));
+  const auto first = static_cast<std::int64_t>(page->next);
   page->next += slice.size();
   if (!page->is_paused) parts.dispatcher.restoring(context, slice);
-  const auto imported = [parts, page](ProcessContext& in, const StoreResult& result) {
+  const auto imported = [parts, page, first](ProcessContext& in, const StoreResult& result) {
     if (!result) return page->done(result.to_term());
-    page->skipped += result.value().to_int64();
+    const Term positions = result.value();
+    for (const Term& position : positions.elements())
+      page->skipped.push_back(integer(first + position.to_int64()));
     if (page->next < page->records.size()) import_rest(in, parts, page);
-    else page->done(ok_answer(integer(page->skipped)));
+    else if (page->lists_skipped) page->done(ok_answer(Term::list(std::move(page->skipped))));
+    else page->done(ok_answer(Term::unsigned_integer(page->skipped.size())));
   };
   parts.stores.store.imports().import(context, slice, page->overwrite, imported);
 }
 
-void import_records(ProcessContext& context, BackupSteps& steps, const Term& terms, bool overwrite,
+void import_records(ProcessContext& context, BackupSteps& steps, const Term& request,
                     const RpcDone& done) {
+  const Term &name = request[0], &terms = request[1];
+  const Imports::Overwrite overwrite{request[2].is_atom("true")};
   const BackupParts& parts = steps.parts();
   if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
   std::vector<BackupRecord> records;
@@ -206,7 +213,8 @@ void import_records(ProcessContext& context, BackupSteps& steps, const Term& ter
     if (!record) return done(not_done(record.error()));
     records.push_back(std::move(record).value());
   }
-  PageImport page{std::move(records), Imports::Overwrite{overwrite}, done, parts.pause.is_set()};
+  PageImport page{std::move(records), overwrite, done, parts.pause.is_set(),
+                  name.is_atom("import_listing")};
   import_rest(context, parts, std::make_shared<PageImport>(std::move(page)));
 }
 
@@ -304,8 +312,9 @@ void serve_store_request(ProcessContext& context, BackupSteps& steps, const Term
   if (request.is_tagged("begin_import", 4)) return begin_import(context, parts, request, done);
   if (request.is_tagged("import_rows", 3)) return import_rows(context, parts, request, done);
   if (request.is_tagged("reserve", 2)) return reserve_epochs(context, parts, request[1], done);
-  if (request.is_tagged("import", 3) && request[1].is_proper_list())
-    return import_records(context, steps, request[1], request[2].is_atom("true"), done);
+  if ((request.is_tagged("import", 3) || request.is_tagged("import_listing", 3)) &&
+      request[1].is_proper_list())
+    return import_records(context, steps, request, done);
   if (request.is_tagged("erase", 2) && request[1].is_proper_list())
     return erase_states(context, parts, request[1], done);
   if (request.is_tagged("deliveries", 2)) return change_pause(context, parts, request[1], done);

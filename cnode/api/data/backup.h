@@ -9,6 +9,7 @@
 //   {restore, pause | resume}      ok once all members have stopped or resumed their deliveries
 //   {restore, {stop_servers, Of}}  ok once they begin to stop. Of is [], [Sup] or [Sup, Id]
 //   {import, [Record], Overwrite}  {ok, Skipped} once the members have acknowledged the others
+//   {import_listing, _, _}         the same, with the positions of the skipped ones, from 0
 //   {begin_import, Number, Record, Overwrite}    ok or skipped. The record has no side rows
 //   {import_rows, Number, Piece}   the same. The last piece writes the state
 //   {erase, [Key]}                 as `import`. These states are removed, as if by an overwrite

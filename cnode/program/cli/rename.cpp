@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "program/cli/backup_commands.h"
+#include "storage/interface/blank_record.h"
 #include "storage/interface/store.h"
 #include "supervisorring/external_format.h"
 #include "worker/server/message_rows.h"
@@ -142,15 +143,22 @@ void Rename::check_target(const Term& record) {
   const Term name = record_name(record);
   const auto wanted = index_.wanted(name);
   if (!wanted) return;
-  ++targets_;
 
+  // The import does not skip a server that has only been read under the new name.
   const bool is_spec = is_child_record(record);
+  if (const Result<BackupRecord> target = read_backup_record(record);
+      target && !is_spec && !wanted->is_blank &&
+      has_only_replies(*target->value.bytes, target->side_rows))
+    return;
+
+  ++targets_;
   if (wanted->content_hash == content_hash(record)) return;
   if (is_spec ? replaces_.specs : replaces_.states) return;
   throw admin::Refusal{
       ExitStatus::usage,
       describe_child(to_, child_in_name(name).id) + " already has another " +
-          (is_spec ? "child spec (--exact replaces it)" : "state (--overwrite replaces it)")};
+          (is_spec ? "child spec (--exact replaces it)"
+                   : "state, which a call or a message has saved (--overwrite discards that)")};
 }
 
 void Rename::refuse_old_backup(const std::string& difference) const {

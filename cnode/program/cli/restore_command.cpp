@@ -14,6 +14,7 @@
 #include "program/cli/rename.h"
 #include "program/cli/restore_index.h"
 #include "program/cli/store_client.h"
+#include "storage/interface/blank_record.h"
 
 namespace supervisorring {
 namespace {
@@ -28,6 +29,13 @@ T readable(Result<T> result) {
 
 Term child_of_record(const Term& name) {
   return tuple(atom("child"), tuple(name[1][0], name[1][1]));
+}
+
+// Takes a state's key, which may end with a part.
+std::string describe_skipped(const Term& key) {
+  const Term &supervisor = key[0], &id = key[1];
+  return (key.is_tuple(3) ? "the part " + to_text(key[2]) + " of " : "") + to_text(id) + " of " +
+         to_text(supervisor);
 }
 
 std::optional<Error> check_backup_header(const InputFile& file) {
@@ -54,7 +62,7 @@ class Restore {
 
   bool overwrites() const { return options_.overwrite || options_.exact; }
   bool covers(const Term& name) const;
-  std::size_t hash_of(const Term& record) const;
+  RestoreIndex::Wanted as_wanted(const Term& record) const;
   // Returns the record as it is to be restored, or nullopt if it is to be left out.
   std::optional<Term> as_restored(const Term& record) const;
   void read_names();
@@ -85,8 +93,13 @@ bool Restore::covers(const Term& name) const {
          (!options_.id || std::ranges::count(ids_, name[1][1]) > 0);
 }
 
-std::size_t Restore::hash_of(const Term& record) const {
-  return rename_ || is_child_record(record) ? content_hash(record) : 0;
+// REQUIRES: it is the record that has been read last.
+RestoreIndex::Wanted Restore::as_wanted(const Term& record) const {
+  if (is_child_record(record)) return {records_in_file_, content_hash(record)};
+  if (!rename_) return {records_in_file_};
+
+  const Term& bytes = record[2];
+  return {records_in_file_, content_hash(record), is_blank_record(bytes.bytes())};
 }
 
 std::optional<Term> Restore::as_restored(const Term& record) const {
@@ -113,7 +126,7 @@ std::int64_t Restore::read_file() {
       const auto record = as_restored(found);
       if (!record) continue;
       const Term name = record_name(*record);
-      index_.want(name, {records_in_file_, hash_of(*record)});
+      index_.want(name, as_wanted(*record));
       if (options_.id) ids_in_file.insert(name[1][1]);
     }
   if (options_.supervisor && index_.count_wanted() == 0)
@@ -139,8 +152,12 @@ void Restore::choose_id(const std::unordered_set<Term>& in_file) {
 
 std::size_t Restore::import_records(const std::function<bool(const Term&)>& takes) {
   std::size_t position = 0, skipped = 0;
+  const auto name_skipped = [this](const Term& record) {
+    if (!is_child_record(record)) out_ << "skipped " << describe_skipped(record[1]) << '\n';
+  };
   const auto send = [&](std::vector<Term> records) {
-    if (!records.empty()) skipped += store_.import(Term::list(std::move(records)), overwrites());
+    if (!records.empty())
+      skipped += store_.import(Term::list(std::move(records)), overwrites(), name_skipped);
   };
   BackupReader reader = readable(BackupReader::open(file_));
   while (const auto records = readable(reader.next())) {

@@ -32,22 +32,25 @@ RestoreIndex::RestoreIndex()
   const bool can_write = ::access(temporary_directory().c_str(), W_OK | X_OK) == 0;
   file_.execute(can_write ? "PRAGMA temp_store = FILE" : "PRAGMA temp_store = MEMORY");
   file_.execute(
-      "CREATE TEMP TABLE wanted (name BLOB PRIMARY KEY, position, content_hash) WITHOUT ROWID;"
+      "CREATE TEMP TABLE wanted (name BLOB PRIMARY KEY, position, content_hash, is_blank)"
+      " WITHOUT ROWID;"
       "CREATE TEMP TABLE surplus (name BLOB PRIMARY KEY) WITHOUT ROWID;"
       "BEGIN");
 }
 
 void RestoreIndex::want(const Term& name, Wanted wanted) {
-  sqlite::Query(file_, "REPLACE INTO wanted VALUES (?, ?, ?)", index_key(name), wanted.position,
-                wanted.content_hash)
+  sqlite::Query(file_, "REPLACE INTO wanted VALUES (?, ?, ?, ?)", index_key(name), wanted.position,
+                wanted.content_hash, std::size_t{wanted.is_blank ? 1U : 0U})
       .next();
 }
 
 std::optional<RestoreIndex::Wanted> RestoreIndex::wanted(const Term& name) {
   const Bytes key = index_key(name);
-  sqlite::Query row(file_, "SELECT position, content_hash FROM wanted WHERE name = ?", key);
+  sqlite::Query row(file_, "SELECT position, content_hash, is_blank FROM wanted WHERE name = ?",
+                    key);
   if (!row.next()) return std::nullopt;
-  return Wanted{row.number<std::size_t>(0), row.number<std::size_t>(1)};
+  return Wanted{row.number<std::size_t>(0), row.number<std::size_t>(1),
+                row.number<std::size_t>(2) != 0};
 }
 
 std::size_t RestoreIndex::count_wanted() {

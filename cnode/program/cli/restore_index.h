@@ -23,6 +23,7 @@ class RestoreIndex {
   struct Wanted {
     std::size_t position = 0;  // A file before version 3 can repeat a record. The last one counts.
     std::size_t content_hash = 0;  // of a spec, and in a rename also of a state
+    bool is_blank = false;         // in a rename; see storage/interface/blank_record.h
   };
 
   using Visit = std::function<void(const Term& name)>;

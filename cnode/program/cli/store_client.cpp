@@ -63,21 +63,32 @@ Term StoreClient::import_in_pieces(const Term& record, bool overwrites) {
   return answer;
 }
 
-std::size_t StoreClient::import(const Term& records, bool overwrites) {
+std::size_t StoreClient::import(const Term& records, bool overwrites,
+                                const std::function<void(const Term&)>& on_skip) {
   std::size_t skipped = 0;
+  const auto skip = [&](const Term& record) {
+    ++skipped;
+    on_skip(record);
+  };
+
   std::vector<Term> whole;
   for (const Term& record : records.elements()) {
     const Term answer =
         needs_pieces(record) && knows_pieces() ? import_in_pieces(record, overwrites) : Term();
     // With PostgreSQL, a backup may be using the connection that pieces need.
     if (answer.is_nil() || answer.is_tagged("wait", 2)) whole.push_back(record);
-    else if (answer.is_atom("skipped")) ++skipped;
+    else if (answer.is_atom("skipped")) skip(record);
   }
 
-  const Term answer =
-      ask_to_import(tuple(atom("import"), Term::list(std::move(whole)), Term::boolean(overwrites)));
+  // Release 0.7 knows neither pieces nor `import_listing`.
+  const Term name = atom(knows_pieces() ? "import_listing" : "import");
+  const Term answer = ask_to_import(tuple(name, Term::list(whole), Term::boolean(overwrites)));
   if (!answer.is_tagged("ok", 2)) return skipped;
-  return skipped + static_cast<std::size_t>(answer[1].as_int64().value_or(0));
+  if (const auto count = answer[1].as_int64()) return skipped + static_cast<std::size_t>(*count);
+
+  for (const Term& position : answer[1].elements())
+    skip(whole.at(static_cast<std::size_t>(position.to_int64())));
+  return skipped;
 }
 
 // Release 0.7 does not.

@@ -30,8 +30,10 @@ class StoreClient {
     return std::max<std::chrono::milliseconds>(std::chrono::seconds(30), options_.timeout);
   }
 
-  // Returns the number of records that the cluster has skipped.
-  std::size_t import(const Term& records, bool overwrites);
+  // Returns the number of records that the cluster has skipped. It also passes each of them to
+  // `on_skip`, unless the node is of release 0.7.
+  std::size_t import(const Term& records, bool overwrites,
+                     const std::function<void(const Term& record)>& on_skip);
   // Sends the request, and tells whether the node knows it.
   bool knows(const Term& request);
   bool is_of_0_4();

@@ -6,10 +6,33 @@
 
 #include "storage/checkpoints/drafts.h"
 #include "storage/checkpoints/versions.h"
+#include "storage/interface/blank_record.h"
 #include "storage/specs/replicated_lists.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {
+namespace {
+
+// Tells whether an import that does not overwrite has to skip the record.
+bool stays_against(store::Replica& replica, const store::Record& record,
+                   const BackupRecord& imported) {
+  if (!has_state(record)) return false;
+  if (record.lost || !may_replace_blank(imported) ||
+      std::ranges::any_of(record.versions, &store::Version::is_unmarked))
+    return true;
+
+  const auto is_dispensable = [](const store::Version& version) {
+    if (version.damaged || !version.value) return !version.damaged;
+    const store::SideRows& rows = version.side_rows;
+    if (rows.exist() && !rows.all) return false;
+    return has_only_replies(*version.value->bytes,
+                            rows.all ? *rows.all : std::span<const store::SideRow>());
+  };
+  const store::Record loaded = replica.load(record, store::Loads::eager_rows);
+  return loaded.lost || !std::ranges::all_of(loaded.versions, is_dispensable);
+}
+
+}  // namespace
 
 void Importer::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
   if (const auto why = why_no_backup(ring_, views_)) return then(context, *why);
@@ -23,7 +46,8 @@ void Importer::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then)
 void Importer::import(ProcessContext& context, std::span<const BackupRecord> records,
                       Overwrite overwrite, Answer then) {
   struct Progress {
-    std::size_t open, skipped = 0;
+    std::size_t open;
+    std::vector<Term> skipped = {};
     std::optional<StoreResult> failure = {};
   };
   const auto progress = std::make_shared<Progress>(Progress{records.size() + 1});
@@ -31,28 +55,33 @@ void Importer::import(ProcessContext& context, std::span<const BackupRecord> rec
   const Instant until =
       context.time().now +
       (std::ranges::any_of(records, is_large) ? kLargeImportTimeout : Duration::zero());
-  const auto written = [progress, then = std::move(then)](ProcessContext& in,
-                                                          const StoreResult& result) {
+  const auto count_down = [progress, then = std::move(then)](ProcessContext& in) {
     auto& [open, skipped, failure] = *progress;
-    if (!result) failure = result;
-    else if (result.to_term().is_atom("skipped")) ++skipped;
-    if (--open == 0) then(in, failure.value_or(StoreResult::ok(Term::unsigned_integer(skipped))));
+    if (--open == 0) then(in, failure.value_or(StoreResult::ok(Term::list(std::move(skipped)))));
   };
-  for (const BackupRecord& record : records) {
+
+  for (std::size_t at = 0; at < records.size(); ++at) {
+    const auto written = [progress, count_down, at](ProcessContext& in, const StoreResult& result) {
+      if (!result) progress->failure = result;
+      else if (result.to_term().is_atom("skipped"))
+        progress->skipped.push_back(Term::unsigned_integer(at));
+      count_down(in);
+    };
+    const BackupRecord& record = records[at];
     const auto& [supervisor, id] = record.child;
     if (record.kind != BackupRecord::Kind::spec)
       import_state(context, {record, overwrite, until}, written);
     else if (lists_.keeps(supervisor, id)) written(context, StoreResult(atom("skipped")));
     else lists_.write(context, supervisor, id, *decode_whole(*record.value.bytes), written);
   }
-  written(context, StoreResult::ok());
+  count_down(context);
 }
 
 void Importer::begin_import(ProcessContext& context, ImportId id, const BackupRecord& state,
                             Overwrite overwrite, Answer then) {
   const store::Key key = state.key();
   const auto begin = [=, this](ProcessContext& in, const Answer& answer) {
-    if (overwrite == Overwrite::no && has_state(*replica().find(key)))
+    if (overwrite == Overwrite::no && stays_against(replica(), *replica().find(key), state))
       return answer(in, StoreResult(atom("skipped")));
     in_pieces_.insert(
         {id, {state, overwrite, in.time().now + kLargeImportTimeout, replica().begin_draft(key)}});
@@ -100,19 +129,24 @@ void Importer::import_state(ProcessContext& context, StateImport job, Answer the
     const View* const view = views_.view();
     if (!view) return answer(in, StoreError::no_quorum);
     const store::RecordPtr record = replica().find(key);
-    if (overwrite == Overwrite::no && has_state(*record))
+    if (overwrite == Overwrite::no && stays_against(replica(), *record, state))
       return answer(in, StoreResult(atom("skipped")));
     // Without `overwrite`, a first write at the same time outranks the import.
     Epoch epoch = std::max(epochs_.least_for(*record), epoch_of_claims(view->number));
     if (overwrite == Overwrite::yes)
       epoch = std::max(
           epoch, next(std::max(highest_epoch(record->versions), epoch_of_writes(view->number))));
-    const auto dot = records_.write_for_holder(
-        in, {.key = key,
-             .state = {{epoch, next_number(record->versions, epoch), value}},
-             .floor = overwrite == Overwrite::yes ? epoch : Epoch::none,
-             .edits = {.put = std::move(*rows)},
-             .draft = draft});
+    // A blank record of this view has the epoch of such a write, so the number has to decide.
+    const bool shares_epoch =
+        overwrite == Overwrite::no && has_state(*record) && epoch >= epoch_of_writes(view->number);
+    const std::int64_t number = next_number(record->versions, epoch) - (shares_epoch ? 1 : 0);
+
+    const auto dot =
+        records_.write_for_holder(in, {.key = key,
+                                       .state = {{epoch, number, value}},
+                                       .floor = overwrite == Overwrite::yes ? epoch : Epoch::none,
+                                       .edits = {.put = std::move(*rows)},
+                                       .draft = draft});
     if (!dot) return answer(in, StoreResult::permanent(describe_key(key) + ": " + dot.error()));
 
     // A claim in a new view may have voided a write that has taken long.

@@ -35,7 +35,8 @@ class Imports {
 
   enum class Overwrite : bool { no, yes };
   virtual void reserve_epochs(ProcessContext&, Epoch, Answer) = 0;
-  // The spec of a child that exists stays.
+  // Answers as `import_listing` does. The spec of a child that exists stays, and a blank record
+  // (blank_record.h) need not.
   virtual void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) = 0;
   virtual std::size_t max_records_per_import() const { return SIZE_MAX; }
 

@@ -1,8 +1,10 @@
 #include "storage/postgres/database_backup.h"
 
 #include <algorithm>
+#include <set>
 
 #include "storage/interface/backup_record.h"
+#include "storage/postgres/blank_records.h"
 #include "storage/postgres/export_cursor.h"
 #include "storage/postgres/statements.h"
 #include "supervisorring/external_format.h"
@@ -75,7 +77,8 @@ void DatabaseBackup::reserve_epochs(ProcessContext& context, Epoch epoch, Answer
 void DatabaseBackup::import(ProcessContext& context, std::span<const BackupRecord> records,
                             Overwrite overwrite, Answer then) {
   const auto is_bare_state = [](const BackupRecord& record) {
-    return record.kind == BackupRecord::Kind::state && record.side_rows.empty();
+    return record.kind == BackupRecord::Kind::state && record.part.is_nil() &&
+           record.side_rows.empty();
   };
   if (overwrite == Overwrite::no && std::ranges::all_of(records, is_bare_state))
     return import_new_states(context, records, std::move(then));
@@ -100,11 +103,14 @@ void DatabaseBackup::import(ProcessContext& context, std::span<const BackupRecor
   }
   request.conclude = [this, keys, ends](ProcessContext& in, const Outcome& outcome) {
     refresh_(in, keys);
-    std::size_t skipped = 0;
-    for (const std::size_t end : ends)
-      if (!postgres::is_imported(outcome.results.first(end))) ++skipped;
-    return StoreResult::ok(Term::unsigned_integer(skipped));
+    std::vector<Term> skipped;
+    for (std::size_t at = 0; at < ends.size(); ++at)
+      if (!postgres::is_imported(outcome.results.first(ends[at])))
+        skipped.push_back(Term::unsigned_integer(at));
+    return StoreResult::ok(Term::list(std::move(skipped)));
   };
+  if (overwrite == Overwrite::no)
+    request = postgres::replacing_blank_records(std::move(request), records);
 
   // On the member's own connection, a long transaction would delay its saves and cost its lease.
   const bool is_long = std::ranges::any_of(records, is_large);
@@ -115,21 +121,31 @@ void DatabaseBackup::import(ProcessContext& context, std::span<const BackupRecor
 void DatabaseBackup::import_new_states(ProcessContext& context,
                                        std::span<const BackupRecord> records, Answer then) {
   std::vector<postgres::NewState> states;
+  std::vector<std::string> digests;
   for (const BackupRecord& record : records) {
     const Term name = key_term(record.child, Term());
     states.push_back({postgres::record_key(name, record.part), external_form(name), record.value});
+    digests.push_back(states.back().key.name);
   }
 
   postgres::Request request{postgres::import_new_states(states)};
   request.statements.insert(request.statements.begin(), {postgres::kOutwaitWriters});
-  request.conclude = [this, count = states.size()](ProcessContext& in, const Outcome& outcome) {
+  request.conclude = [this, digests](ProcessContext& in, const Outcome& outcome) {
     const auto [written, fenced] = postgres::import_new_states_result(outcome.results);
     std::vector<postgres::RowKey> keys;
     for (const std::string& digest : fenced) keys.push_back({digest});
     refresh_(in, keys);
-    return StoreResult::ok(Term::unsigned_integer(count - written));
+    if (written == digests.size()) return StoreResult::ok(Term());
+
+    std::set<std::string_view> imported;
+    for (const sql::Row& row : outcome.results.back()) imported.insert(row.bytes(0));
+    std::vector<Term> skipped;
+    for (std::size_t at = 0; at < digests.size(); ++at)
+      if (!imported.contains(digests[at])) skipped.push_back(Term::unsigned_integer(at));
+    return StoreResult::ok(Term::list(std::move(skipped)));
   };
-  submit(context, session_, std::move(request), std::move(then));
+  submit(context, session_, postgres::replacing_blank_records(std::move(request), records),
+         std::move(then));
 }
 
 void DatabaseBackup::begin_import(ProcessContext& context, ImportId id, const BackupRecord& state,
@@ -146,6 +162,8 @@ void DatabaseBackup::begin_import(ProcessContext& context, ImportId id, const Ba
     else backup_.end_long_transaction();
     return open_import_ ? StoreResult::ok() : StoreResult(atom("skipped"));
   };
+  if (overwrite == Overwrite::no)
+    request = postgres::replacing_blank_records(std::move(request), {&state, 1});
   submit(context, backup_, std::move(request), std::move(then));
 }
 

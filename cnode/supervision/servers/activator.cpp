@@ -397,9 +397,12 @@ void Activator::passivate(ProcessContext& context, const Term& id, const Term& p
 }
 
 void Activator::forget_passivated(ProcessContext& context, const Term& id) {
+  // An import may have replaced the record that is to be erased. PostgreSQL checks that itself.
+  const bool erases = erased_.erase(id) > 0 &&
+                      (sup_.saved->arbitrates() || sup_.saved->standing(id) != Standing::stale);
   local_.delete_entry(context, id);
   // If this fails, what stays is the initial state.
-  if (erased_.erase(id) > 0) {
+  if (erases) {
     parts_.dispatcher.forget({sup_.name, id});
     sup_.servers->forget(id);
     parts_.store.remove_ended(context, {sup_.name, id});

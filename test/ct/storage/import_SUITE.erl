@@ -17,7 +17,7 @@ all() ->
 
 groups() ->
     Cases = [states_are_saved_as_their_module_saves_them, existing_states_stay_unless_overwritten,
-             the_first_format_opens],
+             ids_without_a_state_are_imported, the_first_format_opens],
     [{embedded, Cases}, {postgres, Cases}].
 
 init_per_group(Group, Config) -> both_stores_kit:init_per_group(Group, Config).
@@ -92,13 +92,48 @@ existing_states_stay_unless_overwritten(Config) ->
     Prices = fun() -> [add(Config, offers, Id, 0) || Id <- [1, 2, 3, 4]] end,
 
     {0, Skipped} = ringnode(Config, ["restore", File]),
-    ?assert(has(Skipped, "restored 2 records, and skipped 1"), Skipped),
+    ?assert(has(Skipped, "skipped 1 of offers\nrestored 2 records, and skipped 1"), Skipped),
     ?assertEqual([50, 2, 3, 50], Prices()),
 
     {1, Refusal} = ringnode(Config, ["restore", "--exact", File]),
     ?assert(has(Refusal, "would remove the data of all others"), Refusal),
     {0, _} = ringnode(Config, ["restore", "--exact", File, "offers"]),
     ?assertEqual([1, 2, 3, 0], Prices()).
+
+%% A server that had only been read, or had deleted itself, used to be skipped.
+ids_without_a_state_are_imported(Config) ->
+    Options = [{name, wallets}, {on_demand, price_server}],
+    supervise(Config, Options),
+    Call = fun(Id, Fun, More) ->
+        on(Config, fun() -> supervisorring:call(wallets, Id, Fun, [{timeout, 30000} | More]) end)
+    end,
+    0 = Call(1, fun(Cents) -> Cents end, [{consistent, true}]),
+    0 = Call(2, fun(Cents) -> Cents end, [{idempotency_key, read}]),
+    7 = add(Config, wallets, 3, 7),
+    _ = Call(3, fun(Cents) -> ok = supervisorring:remove_child(wallets, 3), Cents end, []),
+
+    %% This one has deleted itself too, but has yet to send a message.
+    {0, _} = ringnode(Config, ["pause"]),
+    Close = fun(Cents) ->
+        ok = supervisorring_server:tell(wallets, 5, fun(Sum) -> Sum + 1000 end),
+        ok = supervisorring:remove_child(wallets, 4),
+        Cents
+    end,
+    _ = Call(4, Close, []),
+    %% This state only has the bytes of the mark, and is beyond PostgreSQL's first transaction.
+    on(Config, fun() ->
+        server_kit:import(wallets, [130], {'$server', 1, 2, '$deleted', 0, #{}})
+    end),
+
+    File = store_kit:file(Config, "wallets.backup"),
+    150 = supervisorring:write_backup(prices(1, 150), File, Options),
+    {0, Text} = ringnode(Config, ["restore", File]),
+    Parts = ["skipped 4 of wallets\n", "skipped 130 of wallets\n", "restored 148 records"],
+    [?assert(has(Text, Part), Text) || Part <- Parts],
+    ?assertEqual([1, 2, 3, 0], [add(Config, wallets, Id, 0) || Id <- [1, 2, 3, 4]]),
+
+    {0, _} = ringnode(Config, ["resume"]),
+    bank_kit:await(fun() -> add(Config, wallets, 5, 0) end, 1005).
 
 the_first_format_opens(Config) ->
     supervise(Config, [{name, imported}, {on_demand, price_server}]),

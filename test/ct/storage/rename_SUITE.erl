@@ -14,6 +14,7 @@ all() -> [{group, embedded}, {group, postgres}].
 
 groups() ->
     Cases = [states_keep_their_versions_timers_and_replies,
+             a_message_of_a_timer_waits_for_the_rename,
              a_message_between_its_servers_counts_once, rows_move_with_their_versions,
              a_message_from_or_to_another_supervisor_is_refused, a_backup_that_is_behind_is_refused,
              states_of_the_new_name_are_replaced_only_on_request,
@@ -45,6 +46,21 @@ states_keep_their_versions_timers_and_replies(Config) ->
     {0, _} = ringnode(Config, ["resume"]),
     await(fun() -> get(Config, sales, ada) end, 2501).
 
+%% These are the steps of the guide. Without the pause, the message would create a second state.
+a_message_of_a_timer_waits_for_the_rename(Config) ->
+    store(Config, [{{ledgers, ada}, 500, []}]),
+    {0, _} = ringnode(Config, ["pause"]),
+    [supervise(Config, [{name, Sup}, {on_demand, fun_server}]) || Sup <- [bills, books]],
+    Bill = fun(State) -> ok = supervisorring_server:tell(books, ada, add(7)), State end,
+    Start = fun(_) -> ok = supervisorring_server:schedule(bill, Bill, #{'after' => 0}), open end,
+    open = on(Config, fun() -> supervisorring:call(bills, ada, Start, 30000) end),
+    [] = read_with_key(Config, books, ada),
+
+    {0, _} = ringnode(Config, ["restore", backup(Config), "ledgers", "--as", "books"]),
+    ?assertEqual(500, get(Config, books, ada)),
+    {0, _} = ringnode(Config, ["resume"]),
+    await(fun() -> get(Config, books, ada) end, 507).
+
 %% So many rows are imported as a large record.
 rows_move_with_their_versions(Config) ->
     supervise(Config, [{name, chats}, {on_demand, fun_server}]),
@@ -54,6 +70,7 @@ rows_move_with_their_versions(Config) ->
     unsupervise(Config, chats),
 
     supervise(Config, [{name, rooms}, {on_demand, price_server}]),
+    0 = read_with_key(Config, rooms, 1),
     {0, _} = ringnode(Config, ["restore", backup(Config), "chats", "--as", "rooms"]),
     ?assertEqual([{N, 100 * N} || N <- Lines], rows(Config, rooms, 1)),
     ?assertEqual({ok, []}, on(Config, fun() -> supervisorring:store({read, chats, 1}) end)),
@@ -162,6 +179,11 @@ bad_arguments_change_nothing(Config) ->
 add(Amount) -> fun(Sum) -> Sum + Amount end.
 
 get(Config, Sup, Id) -> on(Config, fun() -> supervisorring:call(Sup, Id, add(0), 30000) end).
+
+%% The server saves its reply, but no state.
+read_with_key(Config, Sup, Id) ->
+    Options = [{idempotency_key, read}, {timeout, 30000}],
+    on(Config, fun() -> supervisorring:call(Sup, Id, fun(State) -> State end, Options) end).
 
 rows(Config, Sup, Id) ->
     on(Config, fun() ->

@@ -266,14 +266,20 @@ wait(Ms, Left, Timeout, #handler{module = Module, child = Child} = Handler) ->
     end.
 
 %% A plain message has no known sender. Tests written for 0.6 rely on its running for the last
-%% caller, whose request has usually caused it. A saved message or timer is nobody's.
+%% caller, whose request has usually caused it. They do so for a cast by pid too. But one from
+%% another node looks the same, and would run in the trace of that caller.
 begin_job({saved, _}, Callers, Handler) ->
     work_for(Callers, Handler),
     Handler;
+begin_job({cast, _}, [], #handler{last_callers = Last} = Handler) ->
+    begin_request(case nodes(connected) of [] -> Last; _ -> [] end, Handler);
 begin_job(_Job, [], #handler{last_callers = Last} = Handler) ->
     work_for(Last, Handler),
     Handler;
 begin_job(_Job, Callers, Handler) ->
+    begin_request(Callers, Handler).
+
+begin_request(Callers, Handler) ->
     work_for(Callers, Handler),
     Handler#handler{last_callers = Callers}.
 
@@ -408,6 +414,7 @@ go_on({continue, Argument}, Event, Handler) ->
     handle({continue, Argument}, report_step(Event, Handler));
 go_on(Action, Event, Before) ->
     {New, Mailbox} = supervisorring_mailbox:collect(Before#handler.mailbox),
+    [supervisorring_callers:note_cast(Before#handler.child, Own) || {'$gen_cast', Own} <- New],
     Handler = lists:foldl(fun pass_on/2, Before#handler{mailbox = Mailbox}, New),
     Timeout = case next(Action) of idle -> Action; _ -> infinity end,
     loop(Timeout, report_step(Event, Handler#handler{timeout = Timeout})).

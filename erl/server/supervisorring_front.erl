@@ -342,7 +342,8 @@ serve_dispatcher(From, Request, Callers, #server{ledger = Before} = Server) ->
             supervisorring_idleness:watch_deletion(Ledger),
             Server#server{ledger = Ledger};
         {Job, Ledger} ->
-            run(request, From, {saved, Job}, Callers, Server#server{ledger = Ledger})
+            Own = supervisorring_ledger:callers(Request, Before),
+            run(request, From, {saved, Job}, Callers ++ Own, Server#server{ledger = Ledger})
     end.
 
 run(Kind, From, Job, Callers, #server{handler = Handler} = Server) ->

@@ -10,7 +10,7 @@
 -export([post/3, hold/3, serve_dispatcher/4, roll_back/1, save_erasures/2]).
 -export([inner_call/3, inner_reply/2, deferred/1, has_deferred/1, is_blank/1, holds_posts/1]).
 -export([save_activation/1, writes_done/1, writes_needed/1, without_largest/2, fullness/1]).
--export([view_rows/2, clear_rows/1, keep_written_rows/1, has_state/1]).
+-export([view_rows/2, clear_rows/1, keep_written_rows/1, has_state/1, callers/2]).
 
 -type from() :: gen_server:from().
 -type time() :: supervisorring_requests:time().
@@ -491,6 +491,10 @@ serve_dispatcher(From, Request, Now, #ledger{messages = Messages} = Before) ->
     catch
         error:Malformed -> {[], answer(From, {failed, Malformed}, Ledger)}
     end.
+
+%% Returns for whom the job of that request runs.
+-spec callers(#'$messages'{}, ledger()) -> [pid()].
+callers(#'$messages'{guard = Guard}, #ledger{messages = Table}) -> ?TABLE:callers(Guard, Table).
 
 %% A lost erasure only has its message offered again, so it is not worth a write of its own.
 erase_later({Edits, Table}, #ledger{message_edits = Next} = Ledger) ->

@@ -5,7 +5,7 @@
 -module(supervisorring_message_table).
 
 -export([load/1, post/3, postpone/1, activate/2, drop_own/1, serve/3, commit/1, is_empty/1]).
--export([fullness/1]).
+-export([fullness/1, callers/2]).
 
 -type time() :: supervisorring_requests:time().
 -type kind() :: timer | message | receipt | dead.
@@ -17,7 +17,7 @@
                  notes()}
               | {cancel, Name :: term()} | {postpone, Ms :: non_neg_integer()}.
 -type notes() :: #{attempts | backoff | since | marks | marked_in => integer() | tuple(),
-                   callers => [pid()]}.
+                   callers | unsaved_callers => [pid()]}.
 -type job() :: {cast | info, binary()} | delete.
 -type edits() :: #{Name :: binary() => supervisorring_checkpoint:side_row() | erase}.
 
@@ -26,6 +26,7 @@
               due :: time(),
               body :: tuple(),
               notes :: notes(),
+              callers = [] :: [pid()], % of the handler that has posted it; they are not saved
               bytes = 0 :: non_neg_integer()}).
 
 -record(table, {origin :: binary(),
@@ -193,6 +194,19 @@ serve({'$messages', Guard, Operations, Job}, _Now, Before) ->
         throw:full -> {reply, full}
     end.
 
+%% Returns for whom a job runs that this instance has posted itself: a timer, or a message to its
+%% own id. Nobody else's row has this origin.
+-spec callers(Guard :: term(), table()) -> [pid()].
+callers({has, Number, Id}, #table{} = Table) ->
+    case find(Number, Id, Table) of
+        none -> [];
+        #row{callers = Callers} -> Callers
+    end;
+callers({next, {receipt, {_Sender, Origin}}, _, Counter, _}, #table{origin = Origin} = Table) ->
+    callers({has, Counter, {Origin, Counter}}, Table);
+callers(_Guard, _Table) ->
+    [].
+
 before_job({has, Number, _}, {_, _}, #table{rows = Rows} = Table) ->
     #row{queue = Queue} = map_get(Number, Rows),
     {Queue, first_row(Queue, Table)};
@@ -249,7 +263,14 @@ first_rows(Numbers, Left, Rows) ->
 execute({Verb, Queue, Due, Noted}, Limit, #table{origin = Origin, next = Next} = Table) ->
     Number = case {Verb, head(Queue, Table)} of {set, [{_, Old}]} -> Old; _ -> Next end,
     {Body, Notes} = take_notes(Noted),
-    Row = #row{queue = Queue, id = {Origin, Next}, due = Due, body = Body, notes = Notes},
+    Callers = case {Limit, Table#table.rows} of
+                  %% The dispatcher sets a periodic timer to its next time.
+                  {for_new_rows, #{Number := Replaced}} -> Replaced#row.callers;
+                  _ -> maps:get(unsaved_callers, Notes, [])
+              end,
+
+    Row = #row{queue = Queue, id = {Origin, Next}, due = Due, body = Body,
+               notes = maps:remove(unsaved_callers, Notes), callers = Callers},
     put_row(Number, Row, Limit, Table#table{next = Next + 1});
 execute(purge, _Limit, Table) ->
     erase_kinds([timer, message, dead], Table);

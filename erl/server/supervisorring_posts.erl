@@ -48,11 +48,13 @@ cancel(Name) -> post({cancel, Name}).
 postpone(Ms) when is_integer(Ms), Ms >= 0, Ms =< ?MAX_MS -> post({postpone, Ms});
 postpone(Bad) -> error({supervisorring, {bad_delay, Bad}, {expected, milliseconds}}).
 
-%% Only the store of a test keeps pids, since no test outlasts them.
+%% Only the store of a test keeps pids, since no test outlasts them. On a ring they stay in memory.
 with_callers(Notes) ->
+    Callers = tl(supervisorring_callers:own()),
     case supervisorring_test_scope:find() of
-        none -> Notes;
-        _Scope -> Notes#{callers => tl(supervisorring_callers:own())}
+        none when Callers =:= [] -> Notes;
+        none -> Notes#{unsaved_callers => Callers};
+        _Scope -> Notes#{callers => Callers}
     end.
 
 %% Returns the row's notes, and the other options.

@@ -215,7 +215,7 @@ defmodule ServerTest do
   end
 
   # A saved message ran for its target's last caller, and so with another test's mocks.
-  test "only unsaved work runs for the last caller", %{server: server} do
+  test "a server's own work runs for its caller", %{server: server} do
     define(server, """
     def handle_info({:callers, to}, state), do: {:noreply, report(to, state)}
     def terminate(_reason, to), do: report(to, nil)
@@ -225,17 +225,42 @@ defmodule ServerTest do
     supervise(server)
     test = self()
     report = fn state -> tap(state, fn _ -> send(test, {:callers, callers()}) end) end
-    call(server, {:set, test})
+    for id <- [1, 2], do: Supervisorring.call(server, id, {:set, test}, @wait)
 
     for {leave_work, expected} <- [
-          {fn -> Server.tell(server, 1, report) end, []},
-          {fn -> Server.schedule(:now, {:callers, test}, after: 0) end, []},
+          {fn -> Server.tell(server, 2, report) end, []},
+          {fn -> Server.tell(server, 1, report) end, [test]},
+          {fn -> Server.schedule(:now, {:callers, test}, after: 0) end, [test]},
           {fn -> send(self(), {:callers, test}) end, [test]},
           {fn -> GenServer.cast(self(), report) end, [test]},
           {fn -> Supervisorring.terminate_child(server, 1) end, [test]}
         ] do
       call(server, {:run, leave_work})
       assert_receive {:callers, ^expected}, @wait
+    end
+  end
+
+  # They ran for nobody, so tests written for 0.6 did not find their mocks there.
+  test "equal timers and messages keep their own $callers", %{server: server} do
+    define(server, "def handle_info(fun, state), do: {:noreply, fun.(state)}")
+    supervise(server)
+    test = self()
+    report = fn kind -> &tap(&1, fn _ -> send(test, {kind, callers()}) end) end
+
+    post = fn name ->
+      Server.tell(server, 1, report.(:told))
+      Server.schedule(name, report.(:timer), every: 20)
+    end
+
+    tasks =
+      for name <- [:first, :second] do
+        task = Task.async(fn -> call(server, {:run, fn -> post.(name) end}) end)
+        Task.await(task, @wait)
+        task.pid
+      end
+
+    for task <- tasks, kind <- [:told, :timer, :timer] do
+      assert_receive {^kind, [^task, ^test]}, @wait
     end
   end
 

@@ -21,6 +21,7 @@
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, 'handoff?'/0]).
 -export([which_children/1, count_children/1]).
 -export([call/3, call/4, cast/3, cast/4, stream/3, stream/4, explain/2, plan/1]).
+-export([meta/0, put_meta/1]).
 -export([stored/1, stored_ids/1, write_backup/3]).
 -export([status/0, bootstrap/0, drain/0, drain/1, undrain/0, undrain/1, leave/0, leave/1]).
 -export([cordon/0, cordon/1, uncordon/0, uncordon/1]).
@@ -280,6 +281,7 @@ call(Sup, Id, Request) -> supervisorring:call(Sup, Id, Request).
 %% A call of a server on demand is repeated until `timeout:', and counts once. With
 %% `consistent: true' it is confirmed by the store even if it changes nothing. Calls with the same
 %% `idempotency_key:' count once within `keep_key:' milliseconds, by default ten minutes.
+%% `meta:' is a map that the call carries in place of `meta/0'.
 -spec call(name(), id(), term(), timeout() | [supervisorring_on_demand:option()]) -> term().
 call(Sup, Id, Request, Options) -> supervisorring:call(Sup, Id, Request, Options).
 
@@ -320,9 +322,20 @@ write_backup(States, Path, Options) ->
 cast(Sup, Id, Request) -> supervisorring:cast(Sup, Id, Request).
 
 %% @doc Sends a cast with options. With `wait: false' it returns at once, as `GenServer.cast/2'
-%% does. One caller's casts and calls to the child keep their order.
--spec cast(name(), id(), term(), [{wait, boolean()}]) -> ok.
+%% does. One caller's casts and calls to the child keep their order. `meta:' is as for a call.
+-spec cast(name(), id(), term(), [{wait, boolean()} | {meta, map()}]) -> ok.
 cast(Sup, Id, Request, Options) -> supervisorring:cast(Sup, Id, Request, Options).
+
+%% @doc Returns the map that this process adds to its requests to servers on demand, unless they
+%% have the option `meta:'. In a callback of such a server, that is the map which its own request
+%% has carried.
+-spec meta() -> map().
+meta() -> supervisorring:meta().
+
+%% @doc Replaces the map of `meta/0', in a callback until its request has been handled. It can have
+%% 4,096 bytes in the external format, and the library does not look into it.
+-spec put_meta(map()) -> ok.
+put_meta(Map) -> supervisorring:put_meta(Map).
 
 %% @doc Returns the values that a C++ child streams in answer to the request, as a lazy
 %% `Enumerable'. A slow consumer slows the child, and one that halts cancels the stream.

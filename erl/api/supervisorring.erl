@@ -10,6 +10,7 @@
 
 -export([child_spec/1, start_link/1, start_link/3]).
 -export([find/2, exec/3, exec/4, exec/5, call/3, call/4, cast/3, cast/4, fold/5, fold/6]).
+-export([meta/0, put_meta/1]).
 -export([start_child/2, start_children/2, terminate_child/2, delete_child/2, restart_child/2]).
 -export([ensure_started/2, remove_child/2, whereis/2, copy_list/1]).
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, is_handoff/0]).
@@ -182,7 +183,8 @@ call(Sup, Id, Request) ->
 %%
 %% A child on demand is activated, and the call is repeated until `timeout' and counts once. With
 %% `{consistent, true}' it is confirmed by the store even if it changes nothing. Calls with the same
-%% `idempotency_key' count once within `keep_key' milliseconds, by default ten minutes.
+%% `idempotency_key' count once within `keep_key' milliseconds, by default ten minutes. `meta' is a
+%% map that the call carries in place of {@link meta/0}.
 -spec call(sup(), id(), Request :: term(), timeout() | [supervisorring_on_demand:option()]) ->
           Reply :: term().
 call(Sup, Id, Request, Options) ->
@@ -256,20 +258,24 @@ stored_page(Sup, Cursor) -> supervisorring_lookup:ask_store(stored_page, [Sup, C
 cast(Sup, Id, Request) -> cast(Sup, Id, Request, []).
 
 %% @doc Sends a cast with options. With `{wait, false}' it returns at once, as `gen_server:cast/2'
-%% does. One caller's casts and calls to the child keep their order.
--spec cast(sup(), id(), Request :: term(), [{wait, boolean()}]) -> ok.
-cast(Sup, Id, Request, Options) ->
-    Cast = case supervisorring_typed:without_blanks(Options) of
+%% does. One caller's casts and calls to the child keep their order. `meta' is as for a call.
+-spec cast(sup(), id(), Request :: term(), [{wait, boolean()} | {meta, map()}]) -> ok.
+cast(Sup, Id, Request, Given) ->
+    Options = supervisorring_typed:without_blanks(Given),
+    {Meta, Others} = supervisorring_meta:take_option(Options),
+    Cast = case Others of
                [{wait, false}] -> fun supervisorring_call:cast_async/3;
                Waits when Waits =:= []; Waits =:= [{wait, true}] -> fun supervisorring_call:cast/3;
                Bad -> error({supervisorring, {bad_option, Bad}, {expected, "wait: true or false"}})
            end,
+
     case supervisorring_test_scope:sandbox(Sup) of
         none ->
             note_callers({Sup, Id}, {'$gen_cast', Request}),
-            Cast(Sup, Id, Request);
+            Cast(Sup, Id, supervisorring_meta:wrap_cast(Sup, Meta, Request));
         Sandbox ->
-            supervisorring_sandbox_owner:cast({Sup, Id}, Request, Sandbox)
+            Wrapped = supervisorring_meta:wrap_cast(Meta, Request),
+            supervisorring_sandbox_owner:cast({Sup, Id}, Wrapped, Sandbox)
     end.
 
 note_callers({Sup, _Id} = Name, {'$gen_cast', Request}) ->
@@ -279,6 +285,16 @@ note_callers({Sup, _Id} = Name, {'$gen_cast', Request}) ->
     end;
 note_callers(_Name, _Message) ->
     ok.
+
+%% @doc Returns the map that this process adds to its requests to servers on demand. In a callback
+%% of such a server, that is the map which its own request has carried.
+-spec meta() -> map().
+meta() -> supervisorring_meta:get().
+
+%% @doc Replaces the map of {@link meta/0}, in a callback until its request has been handled. It can
+%% have 4,096 bytes in the external format, and the library does not look into it.
+-spec put_meta(map()) -> ok.
+put_meta(Map) -> supervisorring_meta:put(Map).
 
 %% @doc Folds over the values that a C++ child streams in answer to the request.
 -spec fold(sup(), id(), Request :: atom() | tuple(), fun((Value :: term(), Acc) -> Acc), Acc) ->

@@ -140,7 +140,7 @@ cast_async(Sup, Id, Request) ->
 cast_now(Sup, Id, Request) ->
     case supervisorring_places:enter({Sup, Id}) of
         Pid when node(Pid) =:= node() ->
-            gen_server:cast(Pid, Request),
+            gen_server:cast(Pid, supervisorring_meta:cast_for(Sup, Pid, Request)),
             supervisorring_places:leave({Sup, Id});
         Elsewhere ->
             Elsewhere =:= undefined orelse supervisorring_places:leave({Sup, Id}),
@@ -218,7 +218,7 @@ cast_to_known(#request{sup = Sup, id = Id, what = {How, _}} = Cast) ->
     case is_pid(Pid) andalso is_still_there(Pid, Cast) of
         true ->
             case How =:= late andalso has_gate(Sup, node(Pid)) of
-                true -> enter(node(Pid), make_ref(), Cast);
+                true -> go({gate, node(Pid)}, Cast);
                 false -> cast_at_gate(node(Pid), Cast, fun find/1)
             end;
         false ->
@@ -373,6 +373,12 @@ place_at(Owner, #request{sup = Sup, id = Id, until = Until}) ->
 
 go({gate, Node}, #request{what = {cast, _}} = Request) ->
     cast_at_gate(Node, Request, fun again/1);
+%% Only a gate takes the meta of a cast from another node.
+go({gate, Node}, #request{sup = Sup, what = {late, Cast}} = Request) ->
+    case supervisorring_meta:has_meta(Cast) andalso supervisorring_on_demand:may_be(Sup) of
+        true -> cast_at_gate(Node, Request, fun again/1);
+        false -> enter(Node, make_ref(), Request)
+    end;
 go({gate, Node}, Request) ->
     enter(Node, make_ref(), Request);
 go({pid, Pid}, #request{what = {call, _}} = Request) ->
@@ -388,7 +394,7 @@ go({unknown, Pid}, #request{since = Since} = Request) ->
         false -> again(Request)
     end;
 go(undefined, #request{what = {cast, Message}} = Request) ->
-    wait_at_owner(owner(Request), Message, Request);
+    wait_at_owner(owner(Request), supervisorring_meta:bare_cast(Message), Request);
 go(undefined, Request) ->
     not_running(Request).
 
@@ -409,7 +415,7 @@ enter(Node, Ticket, #request{sup = Sup, id = Id} = Request) ->
 
 cast_at_gate(Node, #request{sup = Sup, id = Id, what = {_, Message}} = Request, WithoutGate) ->
     Gate = {supervisorring_gate, Node},
-    Cast = {cast, {Sup, Id}, Message, now},
+    Cast = supervisorring_meta:gate_request({Sup, Id}, Message),
     try is_connected(Node, Request) andalso gen_server:call(Gate, Cast, left(Request)) of
         ok -> supervisorring_liveness:replied(Node);
         false -> again(Request);
@@ -463,8 +469,8 @@ send_to(Pid, #request{what = {call, Message}} = Request, Leave) ->
         {reply, Reply} -> Reply;
         {gone, Pid, Why} -> confirm_undelivered(Pid, Why, Request), again(Request)
     end;
-send_to(Pid, #request{what = {_, Message}}, Leave) ->
-    gen_server:cast(Pid, Message),
+send_to(Pid, #request{sup = Sup, what = {_, Message}}, Leave) ->
+    gen_server:cast(Pid, supervisorring_meta:cast_for(Sup, Pid, Message)),
     Leave(),
     ok.
 

@@ -55,18 +55,22 @@ courier(Name) ->
     end.
 
 %% The ticket makes a handoff or a passivation wait until the cast is in the mailbox.
-send_directly(Name, Request) ->
+send_directly({Sup, _Id} = Name, Request) ->
     case supervisorring_places:enter(Name) of
         undefined -> false;
         Pid ->
-            IsSent = lends(node(Pid)) andalso
-                erlang:send(Pid, {'$gen_cast', Request}, [noconnect, nosuspend]) =:= ok,
+            Cast = {'$gen_cast', supervisorring_meta:cast_for(Sup, Pid, Request)},
+            IsSent = is_direct(node(Pid), Request) andalso
+                erlang:send(Pid, Cast, [noconnect, nosuspend]) =:= ok,
             supervisorring_places:leave(Name),
             IsSent
     end.
 
-lends(Node) ->
-    Node =:= node() orelse
+%% A meta reaches another node only through its gate.
+is_direct(Node, _Request) when Node =:= node() ->
+    true;
+is_direct(Node, Request) ->
+    not supervisorring_meta:has_meta(Request) andalso
         supervisorring_places:knows_gate(Node) andalso supervisorring_liveness:is_known_up(Node).
 
 enqueue(Table, Name, Request, Deliver) ->

@@ -4,7 +4,7 @@
 -export([declare/2, may_be/1, is/2, await/2, activate/3, activate/4, fold_ids/3, stream_ids/1]).
 
 -type option() :: {timeout, timeout()} | {consistent, boolean()} | {idempotency_key, term()}
-                | {keep_key, Ms :: pos_integer()}.
+                | {keep_key, Ms :: pos_integer()} | {meta, map()}.
 -export_type([option/0]).
 
 %% Notes whether the supervisor with these flags has children on demand.

@@ -126,7 +126,8 @@ post(Post) ->
 after_save(Fun) when is_function(Fun, 0) ->
     case get(?HANDLER_KEY) of
         #context{posts = Posts, effects = Effects} = Context when Posts =/= refused ->
-            set(Context#context{effects = [{Fun, supervisorring_callers:own()} | Effects]});
+            Effect = {Fun, supervisorring_callers:own(), supervisorring_meta:own()},
+            set(Context#context{effects = [Effect | Effects]});
         _ ->
             error({supervisorring, {not_in_a_handler, after_save},
                    {expected, <<"a callback of a server on demand, other than terminate/2">>}})

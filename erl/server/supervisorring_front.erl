@@ -225,8 +225,9 @@ take({'$gen_cast', '$passivate'}, #server{was_replaced = true} = Server) ->
 take({'$gen_cast', '$passivate'}, Server) -> Server#server{closing = passivate};
 take({'$gen_cast', {?MODULE, Request, Callers}}, Server) ->
     enqueue({cast, Request, Callers}, Server);
-take({'$gen_cast', Request}, #server{child = Child} = Server) ->
-    enqueue({cast, Request, supervisorring_callers:take_cast(Child, Request)}, Server);
+take({'$gen_cast', Cast}, #server{child = Child} = Server) ->
+    Callers = supervisorring_callers:take_cast(Child, supervisorring_meta:bare_cast(Cast)),
+    enqueue({cast, Cast, Callers}, Server);
 take({system, _, _} = System, Server) -> Server#server{closing = System};
 take({?REMINDER, Reminder}, Server) -> reminded(Reminder, Server);
 take({?HANDLER, _Dead, _Event}, Server) -> Server;
@@ -281,7 +282,7 @@ dispatch(#server{phase = idle, closing = {stop, _}} = Server) ->
 dispatch(#server{phase = idle} = Server) ->
     case take_effects(Server) of
         {[], _} -> dequeue(Server);
-        {Due, Rest} -> run(other, none, {effects, Due}, [], Rest)
+        {Due, Rest} -> run(other, none, {effects, Due}, [], none, Rest)
     end;
 dispatch(Server) ->
     Server.
@@ -308,16 +309,16 @@ start(#call{from = From, request = Request, deadline = Deadline}, Server) ->
     case Deadline =/= none andalso wall_ms() + NeededMs >= Deadline of
         true -> count(refusal, answer(From, late, Server));
         false when ?IS_FOR_MESSAGE_TABLE(Call) ->
-            Callers = supervisorring_envelope:callers(Request),
-            serve_dispatcher(From, Call#'$request'.request, Callers, Server);
+            serve_dispatcher(From, Call#'$request'.request, Request, Server);
         false -> serve(From, Request, Server)
     end;
-start({cast, Request, Callers}, Server) ->
+start({cast, Cast, Callers}, Server) ->
     _ = [put(?CASTS_KEY, {Child, Queued - 1}) || {Child, Queued} <- [get(?CASTS_KEY)]],
-    run(request, none, {cast, Request}, Callers, Server);
-start({info, _} = Job, Server) -> run(other, none, Job, [], Server);
+    {Meta, Request} = supervisorring_meta:unwrap_cast(Cast),
+    run(request, none, {cast, Request}, Callers, Meta, Server);
+start({info, _} = Job, Server) -> run(other, none, Job, [], none, Server);
 start({own, Pid, Number}, #server{handler = Pid} = Server) ->
-    run(other, none, {message, Number}, [], Server);
+    run(other, none, {message, Number}, [], none, Server);
 start({own, _Dead, _Number}, Server) -> Server.
 
 %% The caller repeats a call that is turned back, and then waits at the gate.
@@ -329,10 +330,11 @@ serve(From, #'$request'{} = Request, #server{handoff = {pauses_by, Us}} = Server
     end;
 serve({Caller, _} = From, Request, #server{alias = Alias} = Server) ->
     Job = {call, {Caller, [[alias | Alias] | From]}, Request},
-    run(request, From, Job, [Caller | supervisorring_envelope:callers(Request)], Server).
+    Callers = [Caller | supervisorring_envelope:callers(Request)],
+    run(request, From, Job, Callers, supervisorring_envelope:meta(Request), Server).
 
-%% Only a request that runs a handler counts as a use. It has callers only in a sandbox.
-serve_dispatcher(From, Request, Callers, #server{ledger = Before} = Server) ->
+%% Only a request that runs a handler counts as a use. Its envelope has callers only in a sandbox.
+serve_dispatcher(From, Request, Envelope, #server{ledger = Before} = Server) ->
     case supervisorring_ledger:serve_dispatcher(From, Request, timer_ms(Server), Before) of
         {[], Ledger} ->
             supervisorring_idleness:watch_deletion(Ledger),
@@ -342,12 +344,14 @@ serve_dispatcher(From, Request, Callers, #server{ledger = Before} = Server) ->
             supervisorring_idleness:watch_deletion(Ledger),
             Server#server{ledger = Ledger};
         {Job, Ledger} ->
-            Own = supervisorring_ledger:callers(Request, Before),
-            run(request, From, {saved, Job}, Callers ++ Own, Server#server{ledger = Ledger})
+            Callers = supervisorring_envelope:callers(Envelope) ++
+                supervisorring_ledger:callers(Request, Before),
+            Meta = supervisorring_envelope:meta(Envelope),
+            run(request, From, {saved, Job}, Callers, Meta, Server#server{ledger = Ledger})
     end.
 
-run(Kind, From, Job, Callers, #server{handler = Handler} = Server) ->
-    ?HANDLER:run(Handler, Job, Callers),
+run(Kind, From, Job, Callers, Meta, #server{handler = Handler} = Server) ->
+    ?HANDLER:run(Handler, Job, Callers, Meta),
     Now = now_us(),
     Running = Server#server{phase = {Kind, From, Now}, job = Job, callers = Callers},
     case Kind of

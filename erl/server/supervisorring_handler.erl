@@ -7,7 +7,7 @@
 
 -include("supervisorring_requests.hrl").
 
--export([start_link/4, restart_link/4, run/3, ask/2, stop/4, traps_exits/1]).
+-export([start_link/4, restart_link/4, run/4, ask/2, stop/4, traps_exits/1]).
 -export([init/5, init_again/5, loop/2]).
 
 -type child() :: supervisorring:child_name().
@@ -70,8 +70,8 @@ restart_link(Module, Host, Start, Callers) ->
     proc_lib:spawn_link(?MODULE, init_again, [self(), Module, Host, Start, Callers]).
 
 %% These three require that the handler is idle.
--spec run(pid(), job(), callers()) -> ok.
-run(Handler, Job, Callers) -> order(Handler, {run, Job, Callers}).
+-spec run(pid(), job(), callers(), supervisorring_meta:meta()) -> ok.
+run(Handler, Job, Callers, Meta) -> order(Handler, {run, Job, Callers, Meta}).
 
 %% Raises what the user's code has raised, which leaves the handler as it was.
 -spec ask(pid(), question()) -> {Answer :: term(), supervisorring_ledger:step()}.
@@ -244,13 +244,16 @@ wait(hibernate, Left, Timeout, Handler) ->
     wait(Left, Left, Timeout, Handler);
 wait(Ms, Left, Timeout, #handler{module = Module, child = Child} = Handler) ->
     receive
-        {?MODULE, {run, Job, Callers}} ->
+        {?MODULE, {run, Job, Callers, Meta}} ->
+            supervisorring_meta:adopt(Meta),
             run_job(Job, begin_job(Job, Callers, Handler));
         {?MODULE, {ask, Alias, Question}} ->
+            supervisorring_meta:adopt(none),
             work_for([], Handler),
             loop(Timeout, answer(Alias, Question, Handler));
         {?MODULE, {stop, Reason, Effects, Callers}} ->
             run_effects(Effects, Handler),
+            supervisorring_meta:adopt(none),
             Ending = begin_job(stop, Callers, Handler),
             terminate({stop, Reason, []}, Handler#handler.stopped_by, expose(Ending));
         Message ->
@@ -383,7 +386,7 @@ span(Function, Args, #handler{module = Module, child = {Sup, Id}, state = State}
     case supervisorring_emitter:is_loaded() of
         true ->
             Metadata = #{supervisor => Sup, id => Id, module => Module, callback => Function,
-                         message => hd(Args)},
+                         message => hd(Args), meta => supervisorring_meta:get()},
             Run = fun() -> returned(Module, Function, Args ++ [State]) end,
             supervisorring_emitter:callback(Metadata, Run);
         false ->
@@ -459,8 +462,9 @@ watched(Handler) ->
 %% The step of an effect is saved, so its failure undoes nothing and spares the others.
 run_effects(Effects, #handler{child = Child} = Handler) ->
     supervisorring_context:open(Child, unsaved),
-    lists:foreach(fun({Fun, Callers}) ->
+    lists:foreach(fun({Fun, Callers, Meta}) ->
         supervisorring_callers:adopt(Callers),
+        supervisorring_meta:adopt(Meta),
         try Fun()
         catch Class:Reason:Stack ->
             log_failure({Class, Reason, Stack}, {other, {after_save, Fun}}, Handler),

@@ -16,7 +16,7 @@
               | {schedule, Name :: term(), binary(), {at | 'after', integer()}, Every :: integer(),
                  notes()}
               | {cancel, Name :: term()} | {postpone, Ms :: non_neg_integer()}.
--type notes() :: #{attempts | backoff | since | marks | marked_in => integer() | tuple(),
+-type notes() :: #{attempts | backoff | since | marks | marked_in | meta => integer() | tuple(),
                    callers | unsaved_callers => [pid()]}.
 -type job() :: {cast | info, binary()} | delete.
 -type edits() :: #{Name :: binary() => supervisorring_checkpoint:side_row() | erase}.
@@ -138,7 +138,7 @@ ensure({set, Queue, _, {_, Bytes, _, Every, _, Wanted}} = Operation, Table) ->
     case first_row(Queue, Table) of
         [{Number, #row{body = {_, _, _, Every, _} = Body, notes = Old} = Row}] ->
             Retry = [attempts, backoff],
-            Notes = maps:merge(maps:without(Retry, Old), maps:with(Retry, Wanted)),
+            Notes = maps:merge(maps:without(Retry, Old), maps:with([meta | Retry], Wanted)),
             case Row#row{body = setelement(2, Body, Bytes), notes = Notes} of
                 Row -> Table;
                 Changed -> put_row(Number, Changed, never, Table)

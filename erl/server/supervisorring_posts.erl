@@ -6,13 +6,14 @@
 
 -type attempts() :: pos_integer() | infinity.
 -type backoff() :: pos_integer() | {FirstMs :: pos_integer(), LongestMs :: pos_integer()}.
--type retry_option() :: {attempts, attempts()} | {backoff, backoff()}.
--type retry_options() :: [retry_option()] | #{attempts => attempts(), backoff => backoff()}.
+-type retry_option() :: {attempts, attempts()} | {backoff, backoff()} | {meta, map()}.
+-type retry_options() :: [retry_option()]
+                       | #{attempts => attempts(), backoff => backoff(), meta => map()}.
 %% `at' is in milliseconds since 1970, or an Elixir DateTime.
 -type option() :: {'after', Ms :: non_neg_integer()} | {at, non_neg_integer() | map()}
                 | {every, Ms :: pos_integer()} | retry_option().
 -type options() :: [option()] | #{'after' | at | every => non_neg_integer() | map(),
-                                  attempts => attempts(), backoff => backoff()}.
+                                  attempts => attempts(), backoff => backoff(), meta => map()}.
 -export_type([options/0, retry_options/0]).
 
 -define(MAX_MS, (1 bsl 48)).
@@ -22,17 +23,17 @@
 tell(Sup, Id, Message, Options) ->
     is_atom(Sup) andalso supervisorring_on_demand:may_be(Sup) orelse
         error({supervisorring, {not_on_demand, Sup}, {expected, supervisor_with_on_demand}}),
-    case {supervisorring_key:check_id(Id), take_retry(Options)} of
+    case {supervisorring_key:check_id(Id), take_notes(Options)} of
         {{error, Reason}, _} -> exit(Reason);
         {ok, {Notes, []}} -> post({tell, {Sup, Id}, encode(Message), with_callers(Notes)});
-        {ok, {_, [Bad | _]}} -> bad_option(Bad, [attempts, backoff])
+        {ok, {_, [Bad | _]}} -> bad_option(Bad, [attempts, backoff, meta])
     end.
 
 -spec schedule(Name :: term(), Message :: term(), options()) -> ok.
 schedule(Name, Message, Options) ->
     byte_size(encode(Name)) =< ?MAX_NAME_BYTES orelse
         error({supervisorring, {bad_timer_name, Name}, {max_bytes, ?MAX_NAME_BYTES}}),
-    {Notes, Times} = take_retry(Options),
+    {Notes, Times} = take_notes(Options),
     {First, Every} = case lists:sort(lists:map(fun option/1, Times)) of
                          [{every, Ms}] -> {{'after', Ms}, Ms};
                          [Time] -> {Time, 0};
@@ -58,13 +59,14 @@ with_callers(Notes) ->
     end.
 
 %% Returns the row's notes, and the other options.
-take_retry(Options) when is_map(Options) ->
-    take_retry(maps:to_list(Options));
-take_retry(Given) when is_list(Given) ->
-    Options = supervisorring_typed:without_blanks(Given),
+take_notes(Options) when is_map(Options) ->
+    take_notes(maps:to_list(Options));
+take_notes(Given) when is_list(Given) ->
+    {Meta, Options} = supervisorring_meta:take_option(supervisorring_typed:without_blanks(Given)),
     Retry = [Option || {Key, _} = Option <- Options, Key =:= attempts orelse Key =:= backoff],
-    {maps:from_list(lists:map(fun retry_option/1, Retry)), Options -- Retry};
-take_retry(Other) ->
+    Notes = maps:from_list(lists:map(fun retry_option/1, Retry)),
+    {supervisorring_meta:add_note(Meta, Notes), Options -- Retry};
+take_notes(Other) ->
     bad_option(Other, <<"a list or a map of options">>).
 
 retry_option({attempts, Count}) when is_integer(Count), Count > 0; Count =:= infinity ->

@@ -91,7 +91,8 @@ tell(Sup, Id, Message) -> supervisorring_posts:tell(Sup, Id, Message, []).
 
 %% @doc Like `tell/3', and says how the message is retried if its handler crashes. It becomes a dead
 %% letter after `attempts', which is 10 by default and may be `infinity'. `backoff' is the pause in
-%% milliseconds, or a pair of the first pause and the one at which the doubling ends.
+%% milliseconds, or a pair of the first pause and the one at which the doubling ends. `meta' is a
+%% map that is saved with the message, in place of that of the running request.
 -spec tell(supervisorring:sup(), id(), Message :: term(),
            supervisorring_posts:retry_options()) -> ok.
 tell(Sup, Id, Message, Options) -> supervisorring_posts:tell(Sup, Id, Message, Options).

@@ -19,6 +19,7 @@
                %% Where the receipt of an inner call goes: a C++ server gets it with the reply.
                receipt = none :: none | context | reply,
                blocked :: [supervisorring:child_name()],
+               meta :: supervisorring_meta:meta(),
                sandbox = none :: none | supervisorring_test_scope:scope(),
                request :: term(),
                timeout :: non_neg_integer(),
@@ -40,12 +41,16 @@ call(Sup, Id, Request, Given) ->
         Timeout = supervisorring_deadline:left(Deadline),
         case IsOnDemand of
             true -> attempt(new_call(Sup, Id, Request, min(Timeout, ?LONGEST_TIMEOUT_MS), Options));
-            false when map_size(Options) =:= 1, is_map_key(timeout, Options); Options =:= #{};
-                       is_map_key('$inner', Options) ->
-                supervisorring_call:call(Sup, Id, Request, Timeout);
-            false -> error({supervisorring, {not_on_demand, Sup}, {options, Given}})
+            false ->
+                needs_server(Options) andalso
+                    error({supervisorring, {not_on_demand, Sup}, {options, Given}}),
+                supervisorring_call:call(Sup, Id, Request, Timeout)
         end
     end).
+
+%% Other children ignore a meta, so that one function can add it to all calls.
+needs_server(Options) ->
+    lists:any(fun(Name) -> is_map_key(Name, Options) end, [consistent, idempotency_key, keep_key]).
 
 -spec call_in_sandbox(supervisorring:sup(), supervisorring:id(), Request :: term(),
                       timeout() | [supervisorring_on_demand:option()],
@@ -66,7 +71,7 @@ as_call(Args, Steps) ->
 options(All) when is_list(All) ->
     Given = lists:filter(fun has_value/1, All),
     [error({supervisorring, {bad_option, Bad},
-            {expected, [timeout, consistent, idempotency_key, keep_key]}})
+            {expected, [timeout, consistent, idempotency_key, keep_key, meta]}})
      || Bad <- Given, not is_option(Bad)],
     maps:from_list(Given);
 options(Timeout) ->
@@ -84,7 +89,7 @@ has_value({idempotency_key, Key}) when Key =/= nil ->
             true
     end;
 has_value({Name, Value}) when Name =:= timeout; Name =:= consistent; Name =:= keep_key;
-                              Name =:= idempotency_key ->
+                              Name =:= idempotency_key; Name =:= meta ->
     not supervisorring_typed:is_blank(Value);
 has_value(_Other) ->
     true.
@@ -93,7 +98,9 @@ is_option({timeout, Ms}) -> Ms =:= infinity orelse is_integer(Ms) andalso Ms >= 
 is_option({consistent, Is}) -> is_boolean(Is);
 is_option({idempotency_key, _}) -> true;
 is_option({keep_key, Ms}) -> is_integer(Ms) andalso Ms > 0;
+is_option({meta, Map}) -> is_map(Map);
 is_option({'$inner', _OfCppServer}) -> true;
+is_option({'$meta', OfCppChild}) -> is_binary(OfCppChild);
 is_option(_) -> false.
 
 new_call(Sup, Id, Request, Timeout, Options) ->
@@ -103,11 +110,16 @@ new_call(Sup, Id, Request, Timeout, Options) ->
                   #{'$inner' := {_, _, OfCppServer}} -> OfCppServer;
                   #{} -> supervisorring_context:blocked()
               end,
+    Meta = case Options of
+               #{'$meta' := OfCppChild} -> OfCppChild;
+               #{meta := Map} -> supervisorring_meta:encode(Map);
+               #{} -> supervisorring_meta:own()
+           end,
     require(supervisorring_key:check_id(Id)),
     check_cycle(Blocked, {Sup, Id}),
     Call = #call{sup = Sup, id = Id, key = make_ref(), expires = Expires, keep = Expires,
                  save = maps:get(consistent, Options, false), is_alone = true, request = Request,
-                 blocked = Blocked, timeout = Timeout, until = now_ms() + Timeout},
+                 blocked = Blocked, meta = Meta, timeout = Timeout, until = now_ms() + Timeout},
     case Options of
         #{idempotency_key := Key} ->
             require(supervisorring_key:check_idempotency_key(Key)),
@@ -137,7 +149,7 @@ attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
     #call{expires = Expires, keep = Keep} = Call,
     Request = {'$request', Key, Expires, Keep, mode(Call), Call#call.request},
     Callers = tl(supervisorring_callers:own()),
-    try send(supervisorring_envelope:wrap(Blocked, Callers, Request), Call) of
+    try send(supervisorring_envelope:wrap(Blocked, Callers, Call#call.meta, Request), Call) of
         {'$served', {later, _, _} = Holder, Result} ->
             supervisorring_acks:add({Sup, Id}, Holder, Key),
             result(Result);

@@ -132,7 +132,8 @@ handle_call({try_enter, Key, Ticket}, {Caller, _}, State) ->
         _ -> {reply, false, State}
     end;
 handle_call({cast, Key, Request, Where}, From, Before) ->
-    {Answer, State} = cast(way(Key, Before), Key, Request, Where, Before),
+    Cast = supervisorring_meta:from_gate_request(Key, Request, Where),
+    {Answer, State} = cast(way(Key, Before), Key, Cast, Where, Before),
     supervisorring_remote:reply(From, Answer),
     {noreply, State};
 handle_call({way, Key, Borrower}, From, State) ->
@@ -367,7 +368,7 @@ resume(Key, #gate{paused = Paused} = State) ->
 send_on(Key, Command, Successor, ByPid, #gate{paused = Paused, waiting = Waiting} = State) ->
     {Casts, Callers, Rest} = supervisorring_waiting:take(Key, Waiting),
     Where = case ByPid of true -> {pid, Successor}; false -> {at, node(Successor)} end,
-    [supervisorring_remote:cast(Successor, Request) || Request <- Casts],
+    [supervisorring_remote:cast(Successor, supervisorring_meta:bare_cast(Cast)) || Cast <- Casts],
     Release = fun() ->
         [supervisorring_remote:reply(Caller, Where) || Caller <- Callers],
         report(Key, Command, retired)

@@ -308,7 +308,7 @@ take_requests() ->
 forward({'$gen_call', From, Request}, Successor, Calls) ->
     gen_server:send_request(Successor, Request, From, Calls);
 forward({'$gen_cast', Request}, Successor, Calls) ->
-    gen_server:cast(Successor, Request),
+    gen_server:cast(Successor, supervisorring_meta:bare_cast(Request)),
     Calls.
 
 %% The reply of a server may be deferred, and its caller repeats the request.

@@ -9,6 +9,7 @@
 #include "api/calls/retried_call.h"
 #include "api/data/stored_state.h"
 #include "otp/term/answer.h"
+#include "worker/server/request_meta.h"
 
 namespace supervisorring {
 namespace {
@@ -242,8 +243,9 @@ class RemoteCast final : public AtHost {
       context.connect(pid.node());
       return again(context);
     }
-    context.call(gate_of(pid.node()), tuple(atom("cast"), child(), message(), atom("now")),
-                 {left(context)}, [this, pid](ProcessContext& own, const CallResult& answer) {
+    const Term now = request_meta::field(atom("now"), settings_.meta);
+    context.call(gate_of(pid.node()), tuple(atom("cast"), child(), message(), now), {left(context)},
+                 [this, pid](ProcessContext& own, const CallResult& answer) {
                    const bool has_no_gate = !answer.ok && answer.value.is_atom("noproc");
                    note_place(own, pid, answer.ok && answer.value.is_atom("ok"));
                    if (has_no_gate && !host_.is_on_demand && !is_cached_) {

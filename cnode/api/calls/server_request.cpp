@@ -8,6 +8,7 @@
 #include "otp/term/extent.h"
 #include "supervisorring/any_duration.h"
 #include "worker/server/call_format.h"
+#include "worker/server/request_meta.h"
 #include "worker/server/wall_time.h"
 
 namespace supervisorring {
@@ -54,12 +55,23 @@ bool read_call_option(const Term& option, CallSettings& settings) {
     return true;
   }
   if (is_blank_value(value))
-    return name.is_atom("timeout") || name.is_atom("keep_key") || name.is_atom("consistent");
+    return name.is_atom("timeout") || name.is_atom("keep_key") || name.is_atom("consistent") ||
+           name.is_atom("meta");
   if (name.is_atom("timeout")) return read_milliseconds(value, 0, settings.timeout);
   if (name.is_atom("keep_key")) return read_milliseconds(value, 1, settings.keep_key);
   if (name.is_atom("consistent")) {
     settings.consistent = value.is_atom("true");
     return settings.consistent || value.is_atom("false");
+  }
+  if (name.is_atom("meta")) {
+    const Result<Term> meta = request_meta::of_map(value);
+    if (meta) settings.meta = *meta;
+    return meta.ok();
+  }
+  // A C++ child passes its own on, which is encoded already.
+  if (name.is_atom("$meta")) {
+    settings.meta = value;
+    return value.is_binary();
   }
   settings.inner = value;
   return name.is_atom("$inner");
@@ -85,6 +97,7 @@ std::optional<std::string> CallSettings::take_warning() const {
 
 ServerRequest::ServerRequest(ProcessContext& context, Term request, const CallSettings& settings)
     : request_(std::move(request)),
+      meta_(settings.meta),
       expires_(wall_ms(context) +
                (std::min(settings.timeout, server::kLongestTimeout) + server::kClockSkew)),
       deadline_(context.time().now + std::min(settings.timeout, server::kLongestTimeout)),
@@ -119,7 +132,8 @@ std::optional<Term> ServerRequest::refusal(const Term& supervisor, const Term& i
 Term ServerRequest::next_message() {
   const bool is_repeat = ++sent_ > 1;
   const ServerCall::Id id{key_, expires_, std::max(expires_, keep_), is_repeat || must_save_};
-  return ServerCall{request_, id, blocked_.is_nil() ? std::nullopt : std::optional(blocked_)}
+  const bool has_envelope = !blocked_.is_nil() || !meta_.is_nil();
+  return ServerCall{request_, id, has_envelope ? std::optional(blocked_) : std::nullopt, meta_}
       .term();
 }
 

@@ -19,6 +19,7 @@ struct CallSettings {
   std::chrono::milliseconds keep_key = std::chrono::minutes(10);
   Term inner = {};  // {Key, KeepUntil, Blocked} for a call inside the handler of a server
   bool had_blank_key = false;
+  Term meta = {};  // See request_meta.h.
 
   // Reads the last argument of supervisorring:call/4.
   static std::optional<CallSettings> read(const Term& timeout_or_options);
@@ -49,7 +50,7 @@ class ServerRequest {
  private:
   bool restamp(ProcessContext&, const Term& clock);
 
-  Term request_, key_, blocked_;
+  Term request_, meta_, key_, blocked_;
   WallMs expires_, keep_{};
   Instant deadline_, began_;
   bool must_save_;

@@ -175,12 +175,12 @@ TableOperation retry_of(const MessageRow& row, std::span<const MessageRow> suspe
     if (dead.source != tuple(atom("name"), other.queue.timer_name()) ||
         dead.reason != binary(Suspects::kReason))
       continue;
-    return table::update(other, now, with_notes(other.body, {RowNotes::in(other.body).retry, now}));
+    return table::update(other, now, with_notes(other.body, RowNotes::in(other.body).lasting(now)));
   }
   const Term name = tuple(atom("$retry"), dead.source, row.id.term());
   return table::Set{
       RowQueue::of_timer(name), now,
-      TimerBody{dead.callback, dead.bytes, now, 0, 0, {dead.notes.retry, now}}.term()};
+      TimerBody{dead.callback, dead.bytes, now, 0, 0, dead.notes.lasting(now)}.term()};
 }
 
 void retry_or_drop(ProcessContext& context, const MessageRequestParts& parts, const Term& server,

@@ -34,7 +34,7 @@ struct ClientOptions {
   std::chrono::seconds tick_time{60};
 };
 
-// The options of Supervisorring.call/4. All but `timeout` are only for calls to servers on demand.
+// The options of Supervisorring.call/4. All but `timeout` are only for servers on demand.
 struct RequestOptions {
   std::chrono::milliseconds timeout{5000};
   // The store confirms the reply, even if the call changes nothing.
@@ -42,6 +42,8 @@ struct RequestOptions {
   // Calls with the same key count once within `keep_key`. Elixir's "a" is binary("a").
   std::optional<Term> idempotency_key = {};
   std::chrono::milliseconds keep_key = std::chrono::minutes(10);
+  // A call or cast carries this map, as with durable::put_meta() in durable_terms.h.
+  std::optional<Term> meta = {};
 };
 
 namespace detail {

@@ -23,6 +23,13 @@ namespace supervisorring::durable {
 // using the state.
 void after_save(std::function<void()> effect);
 
+// Returns the map that the running request has carried, such as the context of a trace. It is empty
+// if there was none. call_child(), tell() and schedule() pass it on, also from a continuation.
+Term meta();
+// Replaces that map for the rest of the handler. Throws std::invalid_argument unless it is a map
+// of at most 4,096 bytes in the external format. Both functions work in any child.
+void put_meta(const Term& map);
+
 // With `every` and one of the others, the latter is the first time. Each can be up to 2^48 ms, as
 // in Erlang. A system_clock::time_point ends in 2262, so use sys_seconds for a later `at`.
 struct When {

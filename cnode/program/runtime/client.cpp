@@ -15,6 +15,7 @@
 #include "program/runtime/driver.h"
 #include "program/runtime/node_program.h"
 #include "program/runtime/response_state.h"
+#include "worker/server/request_meta.h"
 
 namespace supervisorring {
 namespace detail {
@@ -52,13 +53,18 @@ NodeConfig client_config(const ClientOptions& options, const TransientName& unna
 }
 
 CallSettings settings_of(const RequestOptions& options) {
-  const auto settings = CallSettings::read(
+  auto settings = CallSettings::read(
       list({tuple(atom("timeout"), integer(options.timeout.count())),
             tuple(atom("consistent"), Term::boolean(options.consistent)),
             tuple(atom("idempotency_key"), options.idempotency_key.value_or(atom("nil"))),
             tuple(atom("keep_key"), integer(options.keep_key.count()))}));
   if (!settings)
     throw std::invalid_argument("expected a timeout of 0 or more, and a keep_key above 0");
+  if (options.meta) {
+    const Result<Term> meta = request_meta::of_map(*options.meta);
+    if (!meta) throw std::invalid_argument(meta.error());
+    settings->meta = *meta;
+  }
   // A client has no log.
   if (const auto warning = settings->take_warning())
     std::clog << "supervisorring: " << *warning << '\n';

@@ -1,6 +1,7 @@
 #include "supervision/member/native_gate.h"
 
 #include "otp/term/answer.h"
+#include "worker/server/request_meta.h"
 
 namespace supervisorring {
 
@@ -20,7 +21,10 @@ void NativeGate::handle_call(ProcessContext& context, const Term& from, const Te
     const auto view = sup->local ? sup->local->find(id) : std::nullopt;
     if (!view || view->state != Supervisor::ChildState::running)
       return own.reply(from, atom("again"));
-    if (is_cast) own.cast(view->pid, request[2]);
+    if (is_cast) {
+      const Term meta = sup->flags.on_demand ? request_meta::in_field(request[3]) : Term();
+      own.cast(view->pid, request_meta::wrap_cast(meta, request[2]));
+    }
     own.reply(from, is_cast ? atom("ok") : tuple(atom("pid"), view->pid));
   });
 }

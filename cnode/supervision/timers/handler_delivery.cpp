@@ -31,8 +31,9 @@ std::string HandlerDelivery::server_text(const Term& server) {
 
 table::Append HandlerDelivery::burial(ProcessContext& context, const Term& callback,
                                       const Term& bytes, const Term& source,
-                                      const RetryPolicy& retry) {
-  dead_ = {callback, bytes, source, binary(to_text(crash_, 500)), wall_ms(context), {retry}};
+                                      const RowNotes& notes) {
+  const Term reason = binary(to_text(crash_, 500));
+  dead_ = {callback, bytes, source, reason, wall_ms(context), notes.lasting()};
   return {RowQueue::of_dead_letters(), kParked, dead_.term()};
 }
 

@@ -33,7 +33,7 @@ class HandlerDelivery : public Delivery {
   void confirm(ProcessContext&, std::vector<TableOperation> operations);
 
   table::Append burial(ProcessContext&, const Term& callback, const Term& bytes, const Term& source,
-                       const RetryPolicy&);
+                       const RowNotes&);
   bool has_buried() const { return !dead_.reason.is_nil(); }
   void report_burial(ProcessContext&, const Term& server) const;
   void report_failure(ProcessContext&, const Term& reason, std::chrono::milliseconds pause) const;

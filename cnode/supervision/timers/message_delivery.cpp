@@ -112,7 +112,8 @@ void MessageDelivery::send_batch(ProcessContext& context) {
   unanswered_ = rows_.size() - delivered_;
   batch_ = parts_.windows.open(target_pid_, unanswered_, context.time().now);
   for (std::size_t index = delivered_; index < rows_.size(); ++index) {
-    const table::RunHandler job{atom("cast"), MessageBody::from(rows_[index].body).bytes};
+    const auto message = MessageBody::from(rows_[index].body);
+    const table::RunHandler job{atom("cast"), message.bytes, message.notes.meta};
     access_.ask(context, target_pid_, {in_turn(context, index), {}, job}, confirmed_,
                 [this, alive = shared_from_this(), index](ProcessContext& own, const auto& answer) {
                   answers_[index] = answer;
@@ -174,8 +175,8 @@ void MessageDelivery::begin_burial(ProcessContext& context) {
 void MessageDelivery::bury_message(ProcessContext& context, const ServerAnswer& confirmation) {
   if (!confirmation.is("done")) return concluded(context, confirmation);
   const auto message = MessageBody::from(rows_[delivered_].body);
-  const table::Append bury = burial(context, atom("cast"), message.bytes,
-                                    tuple(atom("from"), server_), message.notes.retry);
+  const table::Append bury =
+      burial(context, atom("cast"), message.bytes, tuple(atom("from"), server_), message.notes);
   ask(context, {target(), &target_pid_, confirmed_}, {in_turn(context, delivered_), {bury}},
       next(&MessageDelivery::message_buried));
 }
@@ -227,7 +228,7 @@ table::Update MessageDelivery::postponement(ProcessContext& context,
     if (message.crashes >= kReportedCrash) report_failure(context, obstacle.value, *delay);
   }
   if (delay) {
-    message.notes = {message.notes.retry};
+    message.notes = message.notes.lasting();
   } else {
     delay = backoff_of(kUnavailableRetry, message.postponements++);
     message.notes.marks = parts_.suspects.marks_of(context, row);

@@ -33,12 +33,13 @@ ServerAnswer read_served(const CallResult& result) {
 }
 
 // No request is sent twice under one key, so the server may forget each at once.
-void call_table(ProcessContext& context, const Term& pid, const Term& request, WallMs as_of,
-                ServerAccess::Then then) {
+void call_table(ProcessContext& context, const Term& pid, const Term& request, const Term& meta,
+                WallMs as_of, ServerAccess::Then then) {
   const Term key = context.make_ref();
   const WallMs expires = as_of + ServerAccess::kRequestLife;
-  context.call(pid, ServerCall{request, ServerCall::Id{key, expires, expires}}.term(),
-               {kDeliveryTimeout},
+  const ServerCall call{
+      .request = request, .id = ServerCall::Id{key, expires, expires}, .meta = meta};
+  context.call(pid, call.term(), {kDeliveryTimeout},
                [key, then = std::move(then)](ProcessContext& own, const CallResult& result) {
                  if (result.value.is_tagged("$served", 3) && result.value[1].is_pid())
                    own.send_noconnect(result.value[1], tuple(atom("$forget"), key));
@@ -134,12 +135,14 @@ std::optional<Term> ServerAccess::recent_pid(ProcessContext& context, const Term
 
 void ServerAccess::ask(ProcessContext& context, const Term& pid, const TableChange& change,
                        WallMs as_of, Then then) {
-  call_table(context, pid, change.term(), as_of, std::move(then));
+  const auto* const run = change.job ? std::get_if<table::RunHandler>(&*change.job) : nullptr;
+  call_table(context, pid, change.term(), run != nullptr ? run->meta : Term(), as_of,
+             std::move(then));
 }
 
 void ServerAccess::ask(ProcessContext& context, const Term& pid, const TableQuery& query,
                        Then then) {
-  call_table(context, pid, query.term(), wall_ms(context), std::move(then));
+  call_table(context, pid, query.term(), {}, wall_ms(context), std::move(then));
 }
 
 void ServerAccess::activate_and_ask(ProcessContext& context, const Term& server,

@@ -26,7 +26,7 @@ TableOperation TimerFiring::after_firing(ProcessContext& context) const {
   const std::chrono::milliseconds period(timer.every_ms);
   timer.at = shifted(fired_at, period - ((fired_at - timer.at) % period + period) % period);
   timer.crashes = 0;
-  timer.notes = {timer.notes.retry, now};
+  timer.notes = timer.notes.lasting(now);
   return table::Set{row().queue, timer.at, timer.term()};
 }
 
@@ -35,7 +35,7 @@ void TimerFiring::attempt(ProcessContext& context) {
   if (pid_.node() != target_pid_.node()) return concluded(context, {});
 
   const auto timer = TimerBody::from(row().body);
-  const table::RunHandler job{timer.callback, timer.bytes};
+  const table::RunHandler job{timer.callback, timer.bytes, timer.notes.meta};
   access_.ask(context, pid_, {table::has(row()), {after_firing(context)}, job}, wall_ms(context),
               next(&TimerFiring::fired));
 }
@@ -69,7 +69,7 @@ void TimerFiring::bury_timer(ProcessContext& context, const TableOperation& oper
   const Term source =
       retried.is_tuple(2) && retried[0].is_atom() ? retried : tuple(atom("name"), name);
   ask_own(context, table::has(row()),
-          {operation, burial(context, timer.callback, timer.bytes, source, timer.notes.retry)},
+          {operation, burial(context, timer.callback, timer.bytes, source, timer.notes)},
           next(&TimerFiring::timer_buried));
 }
 
@@ -87,7 +87,7 @@ void TimerFiring::postpone_timer(ProcessContext& context, const ServerAnswer& ob
   const auto delay = asked ? *asked : backoff_of(timer.notes.retry, timer.crashes++);
   if (!asked && timer.crashes >= kReportedCrash) report_failure(context, obstacle.value, delay);
   const WallMs now = wall_ms(context);
-  timer.notes = {timer.notes.retry, now};
+  timer.notes = timer.notes.lasting(now);
   conclude(context, {table::update(row(), shifted(now, delay), timer.term())});
 }
 

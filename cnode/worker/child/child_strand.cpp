@@ -12,6 +12,7 @@
 #include "supervisorring/actor_base.h"
 #include "worker/child/strand_reports.h"
 #include "worker/child/user_code.h"
+#include "worker/server/request_meta.h"
 
 namespace supervisorring {
 
@@ -228,6 +229,7 @@ void ChildStrand::crash(Term reason) {
 }
 
 void ChildStrand::dispatch(const ChildEvent& any) {
+  set_meta({});
   const Overloaded cases{
       [this](const event::Message& e) { handle_message(e.term, e.deadline); },
       [this](const event::TimerFired& e) { handle_timer(e.timer); },
@@ -251,6 +253,7 @@ void ChildStrand::dispatch(const ChildEvent& any) {
 }
 
 GenServer::InitResult ChildStrand::make_object() {
+  set_meta({});  // The request that has ended the last object is over.
   object_ = (*worker_.make)();
   if (!object_) throw GenServer::Exit{cpp_exception("the factory gave no object")};
   object_->strand_ = this;
@@ -294,7 +297,7 @@ void ChildStrand::checkpoint_now(GenServer::Continuation then) {
   const RequestId request = new_request();
   // It may throw, and then nothing is to wait for an answer.
   take_checkpoint(request);
-  awaited().add_request(request, std::move(then));
+  awaited().add_request(request, keeping_meta(std::move(then)));
 }
 
 void ChildStrand::take_checkpoint(RequestId request) {
@@ -356,6 +359,10 @@ void ChildStrand::handle_message(const Term& message, WallMs deadline) {
   if (message.is_tagged("$gen_call", 3) && message[1].is_tuple(2))
     return message[2].is_atom(kPreviewRequest) ? show_preview(*this, message[1])
                                                : handle_call(message, deadline);
+  if (is_server() && request_meta::is_wrapped_cast(message)) {
+    set_meta(request_meta::of_cast(message[1]));
+    return handle_message(request_meta::bare_message(message), deadline);
+  }
   if (!runner().begin_message(message)) return;
   if (message.is_tagged("$gen_cast", 2))
     return guarded("handle_cast", [&] { react(object_->handle_cast(message[1])); });
@@ -444,8 +451,18 @@ std::span<const ChildAction> ChildStrand::turn_actions() const {
 
 RequestId ChildStrand::await(GenServer::Continuation then) {
   const RequestId request = new_request();
-  awaited().add_request(request, std::move(then));
+  awaited().add_request(request, keeping_meta(std::move(then)));
   return request;
+}
+
+// Other requests may be handled before the answer comes.
+GenServer::Continuation ChildStrand::keeping_meta(GenServer::Continuation then) {
+  const Term kept = meta();
+  if (kept.is_nil() || !then) return then;
+  return [this, kept, then = std::move(then)](const Answer& answer) {
+    set_meta(kept);
+    then(answer);
+  };
 }
 
 bool ChildStrand::expects_messages() const {

@@ -96,6 +96,11 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void log(LogLevel level, std::string text) { act(child_action::Log{level, std::move(text)}); }
   // Returns the id for the action whose answer `then` gets.
   RequestId await(GenServer::Continuation then);
+  // The requests of the running callback carry this (request_meta.h), and so do its continuations.
+  Term meta() const { return work_ ? work_->meta : Term(); }
+  void set_meta(const Term& meta) {
+    if (work_ || !meta.is_nil()) work().meta = meta;
+  }
   std::function<void(Term)> when_done(GenServer::Continuation then);
   // Null if a stream with this alias is open.
   std::shared_ptr<OpenStream> open_stream(const Term& consumer, const Term& alias,
@@ -157,6 +162,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
     Mailbox::Batch batch;
     std::vector<ChildAction> actions;  // of this turn
     Awaited awaited;
+    Term meta;
     std::optional<PauseStep> freeze;  // It waits for a suspended handler.
     std::optional<std::vector<child_action::Reply>> checkpoint;
     [[no_unique_address]] StrandStart start;  // `calls` fits into its padding.
@@ -201,6 +207,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   template <class Callback>
   void guarded(const char* name, Callback&& callback);
   void react(GenServer::Reaction reaction);
+  GenServer::Continuation keeping_meta(GenServer::Continuation then);
   bool wants_checkpoint() const { return work_ && work_->checkpoint; }
   void take_checkpoint(RequestId = RequestId::none);  // It calls save_state().
   void save_checkpoint();

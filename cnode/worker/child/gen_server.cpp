@@ -95,11 +95,17 @@ void GenServer::Process::call_child(const Term& supervisor, const Term& id, Term
                                     detail::AnyDuration timeout, Continuation then) {
   const auto ms = std::min(std::chrono::ceil<std::chrono::milliseconds>(detail::saturated(timeout)),
                            detail::kLongestBeamTimeout);
-  Term options = integer(ms.count());
+  std::vector<Term> given;
   if (ServerLayer* const server = strand_.server())
-    options = list({tuple(atom("timeout"), options),
-                    tuple(atom("$inner"), server->inner_call(tuple(supervisor, id), ms,
-                                                             strand_.has_suspended_handler()))});
+    given.push_back(tuple(atom("$inner"), server->inner_call(tuple(supervisor, id), ms,
+                                                             strand_.has_suspended_handler())));
+  if (const Term meta = strand_.meta(); !meta.is_nil()) given.push_back(tuple(atom("$meta"), meta));
+
+  Term options = integer(ms.count());
+  if (!given.empty()) {
+    given.insert(given.begin(), tuple(atom("timeout"), options));
+    options = Term::list(std::move(given));
+  }
   erpc(node_name(), "supervisorring", "call", {supervisor, id, std::move(request), options},
        kForever, [server = strand_.server(), then = std::move(then)](const Answer& answer) {
          if (server != nullptr && answer.ok && answer.value.is_tagged("$receipt", 3)) {

@@ -10,6 +10,7 @@
 #include "otp/util/overloaded.h"
 #include "worker/child/name_stand_in.h"
 #include "worker/child/open_stream.h"
+#include "worker/server/request_meta.h"
 
 namespace supervisorring {
 
@@ -203,7 +204,7 @@ void NativeChild::refuse(ProcessContext& context, const Term& message) {
 }
 
 void NativeChild::forward(ProcessContext& context, const Term& message) {
-  if (!is_call(message)) return context.send(rare().new_pid, message);
+  if (!is_call(message)) return context.send(rare().new_pid, request_meta::bare_message(message));
   ++rare().open_forwards;
   const auto answer = [this, from = message[1]](ProcessContext& own, const CallResult& result) {
     own.answer(from, result);

@@ -1,5 +1,6 @@
 #include "worker/server/call_format.h"
 
+#include "worker/server/request_meta.h"
 #include "worker/server/table_request.h"
 
 namespace supervisorring {
@@ -24,9 +25,10 @@ ServerCall::Id call_id_in(const Term& term) {
           either.is_proper_list() ? std::optional(either) : std::nullopt};
 }
 
-Term call_term(const ServerCall::Id& id, const Term& request) {
+Term call_term(const ServerCall::Id& id, const Term& request, const Term& meta = {}) {
+  const Term either = id.acknowledged.value_or(Term::boolean(id.must_save));
   return tuple(atom(kCallTag), id.key, to_term(id.expires), to_term(id.keep_until),
-               id.acknowledged.value_or(Term::boolean(id.must_save)), request);
+               request_meta::field(either, meta), request);
 }
 
 }  // namespace
@@ -34,16 +36,19 @@ Term call_term(const ServerCall::Id& id, const Term& request) {
 ServerCall ServerCall::from(const Term& term) {
   if (!has_call_fields(term)) return {term};
   const Term &key = term[CallField::kKey], &inner = term[CallField::kRequest];
-  if (!key.is_tagged(kBlockedTag, 2) || !key[1].is_proper_list()) return {inner, call_id_in(term)};
+  const Term meta = request_meta::in_field(term[CallField::kSaveOrAcks]);
+  if (!key.is_tagged(kBlockedTag, 2) || !key[1].is_proper_list())
+    return {inner, call_id_in(term), std::nullopt, meta};
 
   // The envelope has the form of a call, with the list in its key.
-  if (!has_call_fields(inner)) return {inner, std::nullopt, key[1]};
-  return {inner[CallField::kRequest], call_id_in(inner), key[1]};
+  if (!has_call_fields(inner)) return {inner, std::nullopt, key[1], meta};
+  return {inner[CallField::kRequest], call_id_in(inner), key[1], meta};
 }
 
 Term ServerCall::term() const {
-  const Term call = id ? call_term(*id, request) : request;
-  return blocked ? call_term({tuple(atom(kBlockedTag), *blocked)}, call) : call;
+  if (!blocked) return id ? call_term(*id, request, meta) : request;
+  return call_term({tuple(atom(kBlockedTag), *blocked)}, id ? call_term(*id, request) : request,
+                   meta);
 }
 
 bool ServerCall::is_from_dispatcher() const {

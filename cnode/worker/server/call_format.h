@@ -25,6 +25,8 @@ struct ServerCall {
   std::optional<Id> id = {};  // A plain gen_server:call has none.
   // An envelope around the call lists the servers that wait for it, the outermost first.
   std::optional<Term> blocked = {};
+  // See request_meta.h. Without an envelope it hides `must_save`, which the dispatcher never sets.
+  Term meta = {};
 
   // Any other term is the request of a plain call.
   static ServerCall from(const Term&);

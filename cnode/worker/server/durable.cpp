@@ -11,6 +11,7 @@
 #include "supervisorring/external_format.h"
 #include "worker/child/child_strand.h"
 #include "worker/server/message_table.h"
+#include "worker/server/request_meta.h"
 
 namespace supervisorring::durable {
 namespace {
@@ -49,7 +50,19 @@ RetryPolicy policy_of(const Retry& retry) {
           std::max<std::int64_t>(first, in_range(retry.max_backoff, 1, "max_backoff").count())};
 }
 
+RowNotes notes_of(const Retry& retry) {
+  return {.retry = policy_of(retry), .meta = ChildStrand::running().meta()};
+}
+
 }  // namespace
+
+Term meta() { return request_meta::to_map(ChildStrand::running().meta()); }
+
+void put_meta(const Term& map) {
+  const Result<Term> encoded = request_meta::of_map(map);
+  if (!encoded) throw std::invalid_argument(encoded.error());
+  ChildStrand::running().set_meta(*encoded);
+}
 
 void after_save(std::function<void()> effect) {
   if (!effect) throw std::invalid_argument("after_save: the function is empty");
@@ -57,6 +70,12 @@ void after_save(std::function<void()> effect) {
   // A TestWorker without AsServer saves nothing, so the effect only waits for the handler's end.
   if (strand.home().on_post)
     return strand.when_done([effect = std::move(effect)](const Answer&) { effect(); })({});
+
+  if (const Term meta = strand.meta(); !meta.is_nil())
+    effect = [&strand, meta, run = std::move(effect)] {
+      strand.set_meta(meta);
+      run();
+    };
   posting_server("after_save needs a handler of a server on demand").after_save(std::move(effect));
 }
 
@@ -73,7 +92,7 @@ void tell(const Retry& retry, const Term& supervisor, const Term& id, const Term
   if (const auto cause = too_deep_to_share(measure(tuple(supervisor, id))))
     throw std::invalid_argument("tell: the id is refused, since " + *cause);
   post(MessageTable::tell(tuple(supervisor, id), message, wall_time(ChildStrand::running()),
-                          policy_of(retry)));
+                          notes_of(retry)));
 }
 
 void schedule(const Term& name, const When& when, const Term& message) {
@@ -92,7 +111,7 @@ void schedule(const Retry& retry, const Term& name, const When& when, const Term
   const milliseconds first =
       when.at ? in_range(detail::saturated_ms(when.at->time_since_epoch()), 0, "at")
               : now + in_range(when.after.value_or(period), 0, "after");
-  RowNotes notes{policy_of(retry)};
+  RowNotes notes = notes_of(retry);
   if (!when.at) notes.since = WallMs{now.count()};
   post(MessageTable::schedule(name, message, WallMs{std::max<std::int64_t>(first.count(), 1)},
                               period.count(), notes));

@@ -11,6 +11,7 @@ namespace supervisorring {
 namespace {
 
 constexpr std::int64_t kMessageRowFormat = 1;
+constexpr std::int64_t kMetaNoteFormat = 1;
 constexpr std::size_t kMessageRowNameBytes = 9;
 
 void expect_of_row(bool holds, const char* what, const Term& found) {
@@ -130,6 +131,9 @@ RowNotes RowNotes::in(const Term& body) {
     notes.marked_at = WallMs{row_figure((*mark)[2])};
   }
   if (const Term* const incarnation = map->find("marked_in")) notes.marked_in = *incarnation;
+  if (const Term* const note = map->find("meta"))
+    if (note->is_tuple(2) && (*note)[0] == integer(kMetaNoteFormat) && (*note)[1].is_binary())
+      notes.meta = (*note)[1];
   return notes;
 }
 
@@ -143,6 +147,7 @@ Term RowNotes::added_to(const Term& body) const {
   if (marks)
     pairs.emplace_back(atom("marks"), tuple(integer(*marks), marked_for, to_term(marked_at)));
   if (marks && !marked_in.is_nil()) pairs.emplace_back(atom("marked_in"), marked_in);
+  if (!meta.is_nil()) pairs.emplace_back(atom("meta"), tuple(integer(kMetaNoteFormat), meta));
   if (since) pairs.emplace_back(atom("since"), to_term(*since));
   return pairs.empty() ? body : with_notes_map(body, Term::map(std::move(pairs)));
 }

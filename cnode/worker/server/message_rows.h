@@ -109,7 +109,12 @@ struct RowNotes {
   Term marked_for = {};  // the instance that has got the last of them
   WallMs marked_at = {};
   Term marked_in = {};  // the incarnation of that instance's member, or [] if it is unknown
+  Term meta = {};       // See request_meta.h.
 
+  // Returns those that stay with a message through all its attempts, for a wait that begins then.
+  RowNotes lasting(std::optional<WallMs> begin = {}) const {
+    return {.retry = retry, .since = begin, .meta = meta};
+  }
   static RowNotes in(const Term& body);
   Term added_to(const Term& body) const;
 };

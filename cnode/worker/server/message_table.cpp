@@ -49,9 +49,9 @@ bool MessageTable::has_dead_letters() const {
 // ---- for handlers ----------------------------------------------------------------------------
 
 table::Append MessageTable::tell(const Term& target, const Term& message, WallMs now,
-                                 const RetryPolicy& retry) {
+                                 const RowNotes& notes) {
   return {RowQueue::to_target(target), now,
-          MessageBody{binary(external_form(message)), 0, 0, {retry}}.term()};
+          MessageBody{binary(external_form(message)), 0, 0, notes}.term()};
 }
 
 table::Set MessageTable::schedule(const Term& name, const Term& message, WallMs at,
@@ -90,7 +90,12 @@ void MessageTable::ensure(const TablePost& operation) {
 
   const auto wanted = TimerBody::from(set->body);
   auto timer = TimerBody::from(old->body);
-  if (timer.bytes == wanted.bytes && timer.notes.retry == wanted.notes.retry) return;
+  const Term meta = wanted.notes.meta.is_nil() ? timer.notes.meta : wanted.notes.meta;
+  if (timer.bytes == wanted.bytes && timer.notes.retry == wanted.notes.retry &&
+      timer.notes.meta == meta)
+    return;
+
+  timer.notes.meta = meta;
   timer.bytes = wanted.bytes;
   timer.notes.retry = wanted.notes.retry;
   apply(table::update(*old, old->due, timer.term()), Limit::never);

@@ -28,7 +28,7 @@ class MessageTable {
 
   // Returns the operations for a handler.
   static table::Append tell(const Term& target, const Term& message, WallMs now,
-                            const RetryPolicy& = {});
+                            const RowNotes& = {});
   static table::Set schedule(const Term& name, const Term& message, WallMs at,
                              std::int64_t every_ms, const RowNotes& = {});
   static table::Clear cancel(const Term& name);

@@ -67,6 +67,7 @@ void ServerRunner::serve(const GenServer::From& from, const Term& request, WallM
   const auto call = ServerCall::from(request);
   if (!layer_->begin_call(from.term, call, deadline)) return;
   layer_->set_message(call.request);
+  strand_.set_meta(call.meta);
   GenServer& object = *strand_.object();
   if (call.is_from_dispatcher()) {
     const auto delivery = layer_->serve_dispatcher(call.request);
@@ -180,6 +181,7 @@ void ServerRunner::after_save(std::function<void()> effect) {
 void ServerRunner::run_effects(std::uint64_t count) {
   layer_->run_effects(count, [this](const AfterSave& effect) {
     const RequestId first_request = strand_.next_request();
+    strand_.set_meta({});
     if (const auto failure = try_callback("after_save", effect.run)) {
       log_crash(*failure, atom("after_save"));
       layer_->count_crash(*failure);

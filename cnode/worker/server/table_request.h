@@ -70,6 +70,7 @@ struct Next {
 
 struct RunHandler {
   Term callback, bytes;  // as in a TimerBody
+  Term meta = {};        // It travels in the ServerCall, since release 0.7 takes only a pair here.
 };
 struct DeleteServer {};
 

@@ -15,7 +15,8 @@ void ask_as_dispatcher(ChildStrand& strand, const MessageRow& row, const TableOp
                        const std::optional<TableJob>& job = {}) {
   const Term request = TableChange{table::has(row), {operation}, job}.term();
   const Term id = row.id.term();
-  const Term call = ServerCall{request, ServerCall::Id{id}}.term();
+  const Term meta = RowNotes::in(row.body).meta;
+  const Term call = ServerCall{.request = request, .id = ServerCall::Id{id}, .meta = meta}.term();
   strand.push(child_event::Message{tuple(atom("$gen_call"), tuple(atom("dispatcher"), id), call)});
 }
 

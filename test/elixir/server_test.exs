@@ -367,6 +367,26 @@ defmodule ServerTest do
     end
   end
 
+  test "a span has the meta of its request or timer", %{server: server} do
+    compile(":telemetry", """
+    def execute([_, :server, :callback, :start], _, %{id: id} = event) when is_pid(id),
+      do: send(id, {event.callback, event.meta})
+    def execute(_, _, _), do: :ok
+    """)
+
+    on_exit(fn -> :code.delete(:telemetry) end)
+    define(server, "def handle_info(:ring, state), do: {:noreply, state}")
+    supervise(server)
+    Supervisorring.call(server, self(), :get, meta: %{trace: 1}, timeout: @wait)
+    assert_received {:handle_call, %{trace: 1}}
+
+    pid = start_supervised!({Test, server: server, id: self()})
+    GenServer.call(pid, {:run, fn -> Server.schedule(:a, :ring, after: 5, meta: %{trace: 2}) end})
+    assert_received {:handle_call, none} when none == %{}
+    Test.advance(pid, 5)
+    assert_received {:handle_info, %{trace: 2}}
+  end
+
   test "an effect needs its write, and its failure spares the others", %{server: server} do
     test = self()
 

@@ -87,6 +87,10 @@ effect(kill_node, _) -> erlang:halt(137, [{flush, false}]);
 effect({cancel, Name}, _) -> supervisorring_server:cancel(Name);
 effect({expect, Count}, #{count := Count}) -> ok;
 effect({after_save, To, Message}, _) -> supervisorring_server:after_save(fun() -> To ! Message end);
+effect({put_meta, Map}, _) -> supervisorring:put_meta(Map);
+effect({show_meta, To, Tag}, _) -> To ! {Tag, supervisorring:meta()};
+effect({show_meta_after_save, To, Tag}, State) ->
+    supervisorring_server:after_save(fun() -> effect({show_meta, To, Tag}, State) end);
 effect(passivate, #{id := {Sup, _} = Id}) -> ok = supervisorring:terminate_child(Sup, Id);
 effect(checkpoint, State) -> ok = supervisorring:checkpoint(State);
 effect({link, Pid}, _) -> link(Pid);

@@ -67,6 +67,12 @@ defmodule ScriptedServer do
   defp effect(:checkpoint, state), do: :ok = Supervisorring.checkpoint(state)
   defp effect({:cancel, name}, _), do: Supervisorring.Server.cancel(name)
 
+  defp effect({:put_meta, map}, _), do: Supervisorring.put_meta(map)
+  defp effect({:show_meta, to, tag}, _), do: send(to, {tag, Supervisorring.meta()})
+
+  defp effect({:show_meta_after_save, to, tag}, state),
+    do: Supervisorring.Server.after_save(fn -> effect({:show_meta, to, tag}, state) end)
+
   defp effect({:after_save, to, message}, _),
     do: Supervisorring.Server.after_save(fn -> send(to, message) end)
 

@@ -18,8 +18,12 @@ handle_call(get, _From, #{count := Count} = State) ->
     {reply, Count, State};
 handle_call({Add, Amount}, _From, #{count := Count} = State) when Add =:= add; Add =:= add_later ->
     {reply, Count + Amount, State#{count := Count + Amount}};
+handle_call(add_meta, From, State) ->
+    handle_call({add, map_get(amount, supervisorring:meta())}, From, State);
 handle_call(add_and_crash, _From, _State) ->
     exit(asked).
 
+handle_cast(add_meta, State) ->
+    handle_cast({add, map_get(amount, supervisorring:meta())}, State);
 handle_cast({add, Amount}, #{count := Count} = State) ->
     {noreply, State#{count := Count + Amount}}.

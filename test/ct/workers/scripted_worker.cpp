@@ -119,6 +119,8 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated, public
                                         post[2]);
   }
 
+  void show_meta(const Term& step) { process().send(step[1], tuple(step[2], durable::meta())); }
+
   void carry_out(const Term& step) {
     while (is_waiting("block", step)) std::this_thread::sleep_for(kPoll);
     if (step.is_tagged("sleep", 2))
@@ -147,6 +149,10 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated, public
     if (step.is_tagged("cancel", 2)) durable::cancel(step[1]);
     if (step.is_tagged("after_save", 3))
       durable::after_save([this, step] { process().send(step[1], step[2]); });
+    if (step.is_tagged("put_meta", 2)) durable::put_meta(step[1]);
+    if (step.is_tagged("show_meta", 3)) show_meta(step);
+    if (step.is_tagged("show_meta_after_save", 3))
+      durable::after_save([this, step] { show_meta(step); });
     if (step.is_atom("passivate")) process().terminate_child(id_[0], id_, [](const Answer&) {});
     if (step.is_atom("checkpoint")) checkpoint();
     if (step.is_tagged("link", 2)) process().link(step[1]);

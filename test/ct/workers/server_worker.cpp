@@ -1,5 +1,5 @@
 // A child on demand. tally_server.erl has the same state and requests.
-#include "supervisorring/actor.h"
+#include "supervisorring/durable.h"
 
 using namespace supervisorring;
 
@@ -18,12 +18,13 @@ struct TallyServer : Actor<TallyServer, Total> {
     co_await delay(std::chrono::milliseconds(1));
     co_return add(amount - 1'000'000);
   }
+  std::int64_t add_meta() { return add(durable::meta().at("amount").to_int64()); }
   void add_and_crash() {
     add(1);
     throw Exit{atom("asked")};
   }
 };
-SR_HANDLERS(TallyServer, get, add, add_later, add_and_crash);
+SR_HANDLERS(TallyServer, get, add, add_later, add_meta, add_and_crash);
 
 // Version 1 of the class in plain_worker.cpp.
 struct Unpadded {

@@ -67,6 +67,18 @@ TEST_F(ClientTest, CallsCastsListsAndRemoves) {
   EXPECT_EQ(server.call<int>("get").get(), 0);
 }
 
+TEST_F(ClientTest, CallsAndCastsCarryAMeta) {
+  const auto carrying = [this](const Term& meta) {
+    return tally("meta").with({.timeout = 1min, .meta = meta});
+  };
+  carrying(Term::map({{atom("amount"), integer(2)}})).cast("add_meta").get();
+  EXPECT_EQ(carrying(Term::map({{atom("amount"), integer(3)}})).call<int>("add_meta").get(), 5);
+
+  const Term large = Term::map({{atom("text"), binary(std::string(4096, 'x'))}});
+  EXPECT_THROW(carrying(large).cast("add_meta").get(), std::invalid_argument);
+  EXPECT_THROW(carrying(atom("no_map")).cast("add_meta").get(), std::invalid_argument);
+}
+
 TEST_F(ClientTest, ReadsTheStoredStates) {
   static_assert(std::ranges::input_range<StoredStates<>>);
   tally("stored").call<&Tally::add>(4).get();

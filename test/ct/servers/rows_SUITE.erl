@@ -42,11 +42,11 @@ rows_are_an_ordered_map(Config) ->
         [begin
              _ = rand:seed(exsss, Seed),
              Id = {Sup, {seed, Seed}},
-             lists:foldl(fun(_, Model) -> check_batch(Id, Model) end, #{}, lists:seq(1, 12))
+             lists:foldl(fun(N, Model) -> check_batch(N, Id, Model) end, #{}, lists:seq(1, 12))
          end || Seed <- Seeds]
     end).
 
-check_batch(Id, Before) ->
+check_batch(Number, Id, Before) ->
     Requests = [row_model:request() || _ <- lists:seq(1, rand:uniform(30))],
     {Expected, After} = lists:mapfoldl(fun row_model:apply/2, Before, Requests),
 
@@ -58,7 +58,8 @@ check_batch(Id, Before) ->
     [?assertEqual(Right, Result, {Id, Request})
      || {Request, Right, Result} <- lists:zip3(Requests, Expected, Results)],
 
-    rand:uniform(3) =:= 1 andalso kill(Id),
+    %% A fourth kill would make the server back off.
+    lists:member(Number, [2, 5, 9]) andalso kill(Id),
     After.
 
 a_range_spans_pages(Config) ->

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <functional>
+#include <map>
 #include <ostream>
 #include <thread>
 
@@ -81,6 +82,14 @@ std::string json_line(const Term& id, const StoredState& saved, const std::strin
   return line;
 }
 
+// Returns the server's record and its side rows from one instant, or [] if it has gone meanwhile.
+Term read_with_rows(const AdminOptions& options, const Term& supervisor, const Term& id,
+                    const StoredState& saved) {
+  std::ostream no_progress(nullptr);
+  return StoreClient(options, no_progress, admin::client_for(options, supervisor))
+      .read_with_rows(supervisor, id, saved.row_bytes > kRowBytesOfPage);
+}
+
 // Returns the line of an entry of a page, which is empty if it has no state. A page has no rows,
 // so a server with rows is read again, and its line then shows one instant.
 Result<std::string> export_line(const AdminOptions& options, const Term& supervisor,
@@ -91,9 +100,7 @@ Result<std::string> export_line(const AdminOptions& options, const Term& supervi
 
   if (saved && *saved && (*saved)->row_bytes > 0) {
     try {
-      std::ostream no_progress(nullptr);
-      const Term whole = StoreClient(options, no_progress, admin::client_for(options, supervisor))
-                             .read_with_rows(supervisor, id, (*saved)->row_bytes > kRowBytesOfPage);
+      const Term whole = read_with_rows(options, supervisor, id, **saved);
       if (whole.is_nil()) return std::string();
       saved = stored_state_in(whole[0]);
       rows = json_of_rows(side_rows_in(whole[1]).value());
@@ -115,6 +122,29 @@ void print_saved(BytesView bytes, std::size_t side_rows, std::ostream& out) {
     out << "version   " << to_text(record->version()) << "\nstate     "
         << to_text(record->state(), kShownTermBytes) << '\n';
   if (record && record->own_row_bytes() > 0) out << "row bytes " << record->own_row_bytes() << '\n';
+}
+
+void print_row_counts(const std::vector<store::SideRow>& side_rows, std::ostream& out) {
+  std::map<std::string, std::size_t> counts;
+  for (const store::SideRow& side_row : side_rows)
+    if (const auto key = row_format::key_in(side_row.name)) ++counts[to_text(key->collection)];
+
+  for (const auto& [collection, count] : counts)
+    out << "rows      " << count << " in " << collection << '\n';
+}
+
+// The state has been printed by now, so the command succeeds even if the rows cannot be read.
+void print_rows(const AdminOptions& options, const Term& supervisor, const Term& id,
+                const Term& record, std::ostream& out) {
+  const auto saved = stored_state_in(record);
+  if (!saved || !*saved || (*saved)->row_bytes == 0) return;
+
+  try {
+    const Term whole = read_with_rows(options, supervisor, id, **saved);
+    if (!whole.is_nil()) print_row_counts(side_rows_in(whole[1]).value(), out);
+  } catch (const admin::Refusal& refusal) {
+    out << "rows      cannot be counted: " << refusal.why << '\n';
+  }
 }
 
 }  // namespace
@@ -148,6 +178,7 @@ ExitStatus show_state(const AdminOptions& options, const std::string& supervisor
     out << "id        " << to_text(term, kShownTermBytes) << "\nactive    "
         << (pid.is_pid() ? "on " + to_text(pid.node()) : "no") << '\n';
     print_saved(saved[0].bytes(), saved[1].size(), out);
+    print_rows(options, name, term, saved[0], out);
   };
   return admin::run_command("show", errors, print);
 }

@@ -241,6 +241,8 @@ rows_are_backed_up_and_exported(Config) ->
                    "{\"collection\":\"tag\",\"key\":\"a\",\"version\":1,\"value\":true},"
                    "{\"collection\":\"line\",\"key\":1,\"version\":1,\"value\":\"one\"}]}\n">>,
                  Ringnode(["export", atom_to_list(Sup), "-"])),
+    ?assertMatch({match, _}, re:run(Ringnode(["show", atom_to_list(Sup), "{erlang_bounded,1}"]),
+                                    "row bytes 512\nrows +1 in line\nrows +1 in tag\n$")),
     ?assertEqual([{Id, #{count => 0}}], in(Member, fun() ->
         supervisorring:fold_states(Sup, fun(Each, State, Acc) -> [{Each, State} | Acc] end, [])
     end)).

@@ -16,10 +16,13 @@ version(Module) ->
         false -> 1
     end.
 
+%% A module that has only upgrade_row/3 has raised its version for its rows.
 -spec can_load(module(), Version :: pos_integer()) -> boolean().
 can_load(Module, Version) ->
     Own = version(Module),
-    Version =:= Own orelse Version < Own andalso supervisorring_code:exports(Module, upgrade, 2).
+    Version =:= Own orelse
+        Version < Own andalso (supervisorring_code:exports(Module, upgrade, 2) orelse
+                               supervisorring_code:exports(Module, upgrade_row, 3)).
 
 %% The defaults come last, so that upgrade/2 sees which fields were saved.
 -spec load(module(), Version :: pos_integer(), Saved :: term()) -> term().
@@ -39,9 +42,9 @@ load_for_activation(Module, Version, Saved) ->
     Loaded.
 
 current(Module, Version, Saved) ->
-    case version(Module) of
-        Version -> Saved;
-        _ -> upgrade(Module, Version, Saved)
+    case version(Module) =/= Version andalso supervisorring_code:exports(Module, upgrade, 2) of
+        true -> upgrade(Module, Version, Saved);
+        false -> Saved
     end.
 
 upgrade(Module, Version, Saved) ->

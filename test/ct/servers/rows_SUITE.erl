@@ -22,8 +22,9 @@ groups() ->
              beyond_a_limit_a_request_fails_alone],
     OfRing = [stored_rows_load_and_are_upgraded, a_class_takes_over_the_rows_of_a_module,
               rows_are_backed_up_and_exported, an_activation_and_a_range_change_all_rows_at_once],
+    OfUpgrades = [a_new_version_may_change_only_rows],
     [{embedded, Cases ++ OfRing}, {postgres, Cases ++ OfRing},
-     {sandbox, Cases ++ [bad_input_is_named]},
+     {sandbox, Cases ++ OfUpgrades ++ [bad_input_is_named]},
      {of_own_ring, [rows_move_with_their_servers, the_last_release_shares_the_rows]}].
 
 init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
@@ -204,6 +205,38 @@ stored_rows_load_and_are_upgraded(Config) ->
         rows(Id, [{delete, line, Key} || {Key, _} <- Stored]),
         ?assertEqual(1, format(Id))
     end).
+
+%% A module with upgrade_row/3 but no upgrade/2 refused all its older states.
+a_new_version_may_change_only_rows(Config) ->
+    Code = "upgrade_row(1, prices, Euros) -> 100 * Euros.",
+    with_upgrades(Config, fun() ->
+        [change(Id, fun(_) -> supervisorring_server:put_row(prices, 1, 25), kept end)
+         || Id <- [active, passive]],
+        ok = supervisorring:terminate_child(upgraded, passive),
+
+        define_version(2, Code),
+        ?assertEqual(#{active => kept, passive => kept}, listing()),
+        [?assertEqual({kept, 2500},
+                      change(Id, fun(Old) -> {Old, supervisorring_server:get_row(prices, 1)} end))
+         || Id <- [active, passive]]
+    end).
+
+with_upgrades(Config, Fun) ->
+    in(proplists:get_value(member, Config), fun() ->
+        define_version(1, ""),
+        ok = supervisorring_sandbox:start([{upgraded, upgraded}]),
+        Fun()
+    end).
+
+define_version(Version, Code) ->
+    dropin_kit:define(upgraded, ["version() -> ", integer_to_list(Version), ". "
+                                 "init(_) -> {ok, new}. "
+                                 "handle_call(Fun, _, Old) -> New = Fun(Old), {reply, New, New}. ",
+                                 Code]).
+
+change(Id, Fun) -> supervisorring:call(upgraded, Id, Fun, ?MS).
+
+listing() -> supervisorring:fold_states(upgraded, fun maps:put/3, #{}).
 
 a_class_takes_over_the_rows_of_a_module(Config) ->
     Member = proplists:get_value(member, Config),

@@ -1,6 +1,7 @@
 %% Reads the saved states of a supervisor page by page, and activates no server.
 -module(supervisorring_stored).
 
+-include("../supervisorring.hrl").
 -include("../server/supervisorring_test.hrl").
 
 -export([fold/3, stream/1, fold_ids/3, stream_ids/1]).
@@ -68,7 +69,7 @@ next(_Sup, {done, _} = Scan) ->
     {halt, Scan};
 next(Sup, {Cursor, Module}) ->
     {Entries, Next} = page(Sup, Cursor, supervisorring_deadline:from_timeout(?PATIENCE_MS)),
-    {[{Id, State} || {Id, Content} <- Entries, State <- states_in(Sup, Module, Content)],
+    {[{Id, State} || {Id, Content} <- Entries, State <- states_in({Sup, Id}, Module, Content)],
      {Next, Module}}.
 
 page(Sup, #scope{} = Sandbox, _Deadline) ->
@@ -86,27 +87,34 @@ page(Sup, Cursor, Deadline) ->
     end.
 
 %% cnode/api/data/stored_state.h does the same in C++.
-states_in(Sup, _Module, {error, Why}) ->
+states_in({Sup, _Id}, _Module, {error, Why}) ->
     exit({Why, {supervisorring, fold_states, [Sup]}});
-states_in(Sup, Module, Bytes) ->
+states_in(Server, Module, Bytes) ->
     case binary_to_term(Bytes) of
         {'$server', 1, _, _, _, #{'$deleted' := _}} -> [];
         {'$server', Format, Version, Saved, _, _} when Format =:= 1; Format =:= 2 ->
-            [upgraded(Sup, Module, Version, Saved)];
+            [upgraded(Server, Module, Version, Saved)];
         Checkpoint -> [Checkpoint]
     end.
 
 %% The caller cannot tell an old state from a current one, and may copy it under the wrong version.
-upgraded(Sup, none, Version, Saved) ->
+upgraded({Sup, _Id}, none, Version, Saved) ->
     supervisorring_once:log({listing, Sup}, warning,
                             "a listing of ~tp cannot upgrade its states, since that supervisor "
                             "does not run or this node has no module for its servers. They come as "
                             "they were saved, the first one in version ~tp.", [Sup, Version]),
     Saved;
-upgraded(Sup, {ok, Module}, Version, Saved) ->
-    case supervisorring_saved_state:can_load(Module, Version) of
-        true ->
-            supervisorring_saved_state:load(Module, Version, Saved);
+upgraded({Sup, _Id} = Server, {ok, Module}, Version, Saved) ->
+    case supervisorring_saved_state:can_load(Module, Version) andalso
+        load(Server, Module, Version, Saved) of
+        {ok, State} ->
+            State;
+        reads_rows ->
+            supervisorring_once:log({listing, Sup, Version}, warning,
+                                    "a listing of ~tp cannot upgrade states of version ~tp, since "
+                                    "upgrade/2 of ~tp reads rows. They come as they were saved.",
+                                    [Sup, Version, Module]),
+            Saved;
         false ->
             Own = supervisorring_saved_state:version(Module),
             supervisorring_once:log({listing, Sup, Version, Own}, warning,
@@ -114,4 +122,19 @@ upgraded(Sup, {ok, Module}, Version, Saved) ->
                                     "~tp of version ~tp does not load. They come as they were "
                                     "saved.", [Sup, Version, Module, Own]),
             Saved
+    end.
+
+%% upgrade/2 may do what an activation can, such as putting rows and setting timers. None of that is
+%% saved, and none of it may reach the server whose callback makes this listing.
+load(Server, Module, Version, Saved) ->
+    Load = fun() -> supervisorring_saved_state:load(Module, Version, Saved) end,
+    Outer = get(?HANDLER_KEY),
+    supervisorring_context:open(Server, activation),
+    try
+        supervisorring_rows:dry_run(Module, Load)
+    after
+        case Outer of
+            undefined -> erase(?HANDLER_KEY);
+            _ -> put(?HANDLER_KEY, Outer)
+        end
     end.

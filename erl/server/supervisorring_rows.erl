@@ -5,7 +5,7 @@
 %% edit that is saved meanwhile is seen twice, and never missed.
 -module(supervisorring_rows).
 
--export([open/3, begin_activation/0, close/0, take_change/0]).
+-export([open/3, begin_activation/0, close/0, take_change/0, dry_run/2]).
 -export([put/3, get/3, delete/2, range/2, delete_range/2]).
 
 -type collection() :: supervisorring_row_format:collection().
@@ -16,7 +16,7 @@
 
 -record(rows, {module :: module(),
                version :: pos_integer(),
-               host :: supervisorring_host:host(),
+               host :: supervisorring_host:host() | none, % A dry run has none.
                edits = #{} :: supervisorring_row_table:edits(),
                edited_bytes = 0 :: non_neg_integer(),
                %% So many of those do not count against the limit of a callback.
@@ -77,6 +77,26 @@ bytes_after(Edits, Rows) ->
     end.
 
 cost(Rows) -> lists:sum([?FORMAT:cost(Name, Bytes) || {Name, Bytes} <- Rows]).
+
+%% For a listing
+
+%% Runs code that belongs to an activation, and drops its edits. The calling process may be a
+%% handler, whose own edits stay as they are.
+-spec dry_run(module(), fun(() -> Result)) -> {ok, Result} | reads_rows.
+dry_run(Module, Fun) ->
+    Version = supervisorring_saved_state:version(Module),
+    Outer = erlang:put(?MODULE, #rows{module = Module, version = Version, host = none,
+                                      exempt_bytes = infinity}),
+    try
+        {ok, Fun()}
+    catch
+        throw:{?MODULE, reads_rows} -> reads_rows
+    after
+        case Outer of
+            undefined -> close();
+            #rows{} -> set(Outer)
+        end
+    end.
 
 %% For a callback
 
@@ -241,6 +261,8 @@ less(infinity, _Taken) -> infinity;
 less(Count, Taken) -> Count - Taken.
 
 %% Returns the front's view with this callback's edits on top.
+view(_Query, #rows{host = none}) ->
+    throw({?MODULE, reads_rows});
 view(Query, #rows{edits = Own}) ->
     #{edits := Unsaved} = View = supervisorring_context:ask_front(view_rows, Query),
     View#{edits := maps:merge(Unsaved, supervisorring_row_table:select(Query, Own))}.

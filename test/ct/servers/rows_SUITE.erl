@@ -22,7 +22,7 @@ groups() ->
              beyond_a_limit_a_request_fails_alone],
     OfRing = [stored_rows_load_and_are_upgraded, a_class_takes_over_the_rows_of_a_module,
               rows_are_backed_up_and_exported, an_activation_and_a_range_change_all_rows_at_once],
-    OfUpgrades = [a_new_version_may_change_only_rows],
+    OfUpgrades = [a_new_version_may_change_only_rows, a_listing_saves_nothing_of_an_upgrade],
     [{embedded, Cases ++ OfRing}, {postgres, Cases ++ OfRing},
      {sandbox, Cases ++ OfUpgrades ++ [bad_input_is_named]},
      {of_own_ring, [rows_move_with_their_servers, the_last_release_shares_the_rows]}].
@@ -219,6 +219,32 @@ a_new_version_may_change_only_rows(Config) ->
         [?assertEqual({kept, 2500},
                       change(Id, fun(Old) -> {Old, supervisorring_server:get_row(prices, 1)} end))
          || Id <- [active, passive]]
+    end).
+
+%% A listing raised if upgrade/2 put a row. In a callback, that callback's server got the row.
+a_listing_saves_nothing_of_an_upgrade(Config) ->
+    Code = "upgrade(1, reads) -> supervisorring_server:rows(lines); "
+           "upgrade(1, Lines) -> "
+           "  [supervisorring_server:put_row(lines, N, Line) || {N, Line} <- Lines], "
+           "  supervisorring_server:schedule(expiry, expire, [{'after', 60000}]), "
+           "  length(Lines).",
+    with_upgrades(Config, fun() ->
+        change(puts, fun(_) -> [{1, a}, {2, b}] end),
+        change(reads, fun(_) -> reads end),
+        [ok = supervisorring:terminate_child(upgraded, Id) || Id <- [puts, reads]],
+
+        define_version(2, Code),
+        Listed = #{puts => 2, reads => reads},
+        ?assertEqual(Listed, listing()),
+        ?assertError({supervisorring, {not_in_a_handler, _}, _}, supervisorring_server:rows(lines)),
+        ?assertEqual({Listed, [{1, own}]}, change(lister, fun(_) ->
+            supervisorring_server:put_row(lines, 1, own),
+            States = listing(),
+            {States, supervisorring_server:rows(lines)}
+        end)),
+        [?assertEqual([], supervisorring_messages:list(upgraded, Id)) || Id <- [puts, lister]],
+        ?assertEqual([{1, a}, {2, b}],
+                     change(puts, fun(2) -> supervisorring_server:rows(lines) end))
     end).
 
 with_upgrades(Config, Fun) ->

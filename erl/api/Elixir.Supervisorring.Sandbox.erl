@@ -2,18 +2,35 @@
 %% application's calls reach them, and the test decides when saved messages arrive and when time
 %% passes.
 %%
-%% The sandbox serves the process that starts it, the processes that this one spawns, and those that
-%% have it in `$callers'. So start it in `setup' or in the test, and not in `setup_all'.
+%% The sandbox serves the process that starts it, the processes that this one spawns, those that
+%% have it in `$callers', and those of `allow/2'. So start it in `setup' or in the test, and not in
+%% `setup_all'.
 -module('Elixir.Supervisorring.Sandbox').
 
--export([start/1, stop/0, settle/0, advance/1]).
+-export([start/1, start/2, allow/2, stop/0, settle/0, advance/1]).
 -export(['__info__'/1]).
+
+%% @doc Starts a sandbox that is not strict. See `start/2'.
+-spec start(Supervisors :: [{supervisorring:sup(), module()}]) -> ok.
+start(Supervisors) -> supervisorring_sandbox:start(Supervisors).
 
 %% @doc Starts an empty sandbox with these supervisors, each with the module of its servers, as in
 %% `[{Orders, Order}]'. It ends with the calling process. Requests for any other supervisor still go
 %% to the ring.
--spec start(Supervisors :: [{supervisorring:sup(), module()}]) -> ok.
-start(Supervisors) -> supervisorring_sandbox:start(Supervisors).
+%%
+%% With `strict: true' it behaves as a ring does. It passivates idle servers by its own clock, and
+%% retries a message or timer whose handler crashes. From then on, the node also refuses requests
+%% for these supervisors from processes that belong to no running test.
+-spec start(Supervisors :: [{supervisorring:sup(), module()}], Options :: [{strict, boolean()}]) ->
+          ok.
+start(Supervisors, Options) -> supervisorring_sandbox:start(Supervisors, Options).
+
+%% @doc Has the sandbox of `test' also serve that process and its descendants, until the sandbox
+%% ends, as in `allow(self(), MyApp.Mailer)'. `test' can be any process that the sandbox serves.
+%% Raises if the sandbox of another running test serves the process.
+-spec allow(Test :: supervisorring_sandbox:process(),
+            Process :: supervisorring_sandbox:process()) -> ok.
+allow(Test, Process) -> supervisorring_sandbox:allow(Test, Process).
 
 %% @doc Ends the sandbox that the calling process has started, so that it can start another one.
 -spec stop() -> ok.
@@ -23,7 +40,9 @@ stop() -> supervisorring_sandbox:stop().
 %% those that their handlers have added. It does not wait for tasks.
 %%
 %% If a handler crashes, all else is still delivered, and the function then exits with
-%% `{reason, {:delivering, message, {supervisor, id}}}'. That message or timer stays pending.
+%% `{reason, {:delivering, message, {supervisor, id}}}'. That message or timer stays pending. A
+%% strict sandbox retries it as `advance/1' moves the clock, and exits so when it becomes a dead
+%% letter.
 -spec settle() -> ok.
 settle() -> supervisorring_sandbox:settle().
 

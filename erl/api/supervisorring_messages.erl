@@ -71,8 +71,12 @@ read(Sup, Request) ->
     end.
 
 ask(Sup, Request) ->
-    case {supervisorring_test_scope:sandbox(Sup), Request} of
-        {none, _} -> supervisorring:store({messages, Sup, Request});
-        {Sandbox, {list, Id}} -> {ok, supervisorring_sandbox_calls:messages({Sup, Id}, Sandbox)};
-        {_Sandbox, _} -> {error, <<"a sandbox has no dead letters, and can only list messages">>}
+    case sandbox(Sup, element(1, Request)) of
+        none -> supervisorring:store({messages, Sup, Request});
+        Sandbox -> supervisorring_sandbox_calls:messages(Sup, Request, Sandbox)
     end.
+
+sandbox(Sup, Verb) when Verb =:= list; Verb =:= dead ->
+    supervisorring_test_scope:sandbox_to_read(Sup);
+sandbox(Sup, _Change) ->
+    supervisorring_test_scope:sandbox(Sup).

@@ -1,29 +1,65 @@
 %% @doc Gives a test servers on demand of its own, without a ring. The application's calls reach
 %% them, and the test decides when saved messages arrive and when time passes.
 %%
-%% The sandbox serves the process that starts it, the processes that this one spawns, and those that
-%% have it in `$callers'. In Elixir, use `Supervisorring.Sandbox'.
+%% The sandbox serves the process that starts it, the processes that this one spawns, those that
+%% have it in `$callers', and those of `allow/2'. In Elixir, use `Supervisorring.Sandbox'.
 -module(supervisorring_sandbox).
 
 -include("../supervisorring.hrl").
 -include("../server/supervisorring_test.hrl").
 
--export([start/1, stop/0, settle/0, advance/1]).
+-export([start/1, start/2, allow/2, stop/0, settle/0, advance/1]).
+
+-export_type([process/0]).
+
+-type process() :: pid() | atom() | {global, term()} | {via, module(), term()}.
+%% A process of this node, or its registered name.
+
+%% This is the default of supervisorring_plain.
+-define(PASSIVATE_AFTER_MS, 300000).
+
+%% @doc Starts a sandbox that is not strict. See `start/2'.
+-spec start(Supervisors :: [{supervisorring:sup(), module()}]) -> ok.
+start(Supervisors) -> start(Supervisors, []).
 
 %% @doc Starts an empty sandbox with these supervisors, each with the module of its servers. It ends
 %% with the calling process. Requests for any other supervisor still go to the ring.
--spec start(Supervisors :: [{supervisorring:sup(), module()}]) -> ok.
-start(Supervisors) when is_list(Supervisors) ->
+%%
+%% With `{strict, true}' it behaves as a ring does. It passivates idle servers by its own clock, and
+%% retries a message or timer whose handler crashes. From then on, the node also refuses requests
+%% for these supervisors from processes that belong to no running test.
+-spec start(Supervisors :: [{supervisorring:sup(), module()}], Options :: [{strict, boolean()}]) ->
+          ok.
+start(Supervisors, Options) when is_list(Supervisors) ->
     lists:foreach(fun check/1, Supervisors),
+    IsStrict = is_strict(Options),
     case supervisorring_test_scope:own() of
         undefined ->
-            Scope = supervisorring_sandbox_owner:start(maps:from_list(Supervisors)),
-            supervisorring_test_scope:enter(Scope);
+            open(maps:from_list(Supervisors), IsStrict);
         #scope{} ->
             refuse(already_in_a_sandbox, <<"one sandbox for a process; stop the last one first">>)
     end;
-start(Other) ->
+start(Other, _Options) ->
     refuse({bad_supervisors, Other}, <<"a list of pairs of a name and a module">>).
+
+open(Servers, IsStrict) ->
+    Strict = [Sup || IsStrict, Sup <- maps:keys(Servers)],
+    lists:foreach(fun supervisorring_test_scope:guard/1, Strict),
+
+    Scope = (supervisorring_test_scope:new())#scope{servers = Servers, is_strict = IsStrict,
+                                                    test = self()},
+    PassivateAfter = maps:from_list([{Sup, passivate_after(Sup)} || Sup <- Strict]),
+    supervisorring_test_scope:enter(supervisorring_sandbox_owner:start(Scope, PassivateAfter)).
+
+passivate_after(Sup) ->
+    case supervisorring_supervisors:definition(Sup) of
+        #{flags := #{on_demand := _} = Flags} -> maps:get(passivate_after, Flags, infinity);
+        _DoesNotRunHere -> ?PASSIVATE_AFTER_MS
+    end.
+
+is_strict([]) -> false;
+is_strict([{strict, IsStrict}]) when is_boolean(IsStrict) -> IsStrict;
+is_strict(Other) -> refuse({bad_option, Other}, <<"strict: true or false">>).
 
 check({Sup, Module}) when is_atom(Sup), is_atom(Module) ->
     case supervisorring_code:is_callable(Module, init, 1) of
@@ -34,6 +70,64 @@ check({Sup, Module}) when is_atom(Sup), is_atom(Module) ->
     end;
 check(Other) ->
     refuse({bad_supervisor, Other}, <<"a pair of a name and a module">>).
+
+%% @doc Has the sandbox of `Test' also serve that process and its descendants, until the sandbox
+%% ends. `Test' can be any process that the sandbox serves. Raises if the sandbox of another running
+%% test serves the process.
+-spec allow(Test :: process(), Process :: process()) -> ok.
+allow(Test, Process) ->
+    case supervisorring_test_scope:find(pid_of(Test)) of
+        #scope{owner = Owner} = Scope when is_pid(Owner) ->
+            Pid = pid_of(Process),
+            check_free(Pid, Scope),
+            supervisorring_sandbox_owner:allow(Pid, Scope);
+        _ ->
+            refuse(no_sandbox, <<"a test that has started a sandbox">>)
+    end.
+
+pid_of(Process) ->
+    case lookup(Process) of
+        Pid when is_pid(Pid), node(Pid) =:= node() -> Pid;
+        _ -> refuse({bad_process, Process}, <<"a process of this node, or its registered name">>)
+    end.
+
+lookup(Name) when is_atom(Name) -> whereis(Name);
+lookup({global, Name}) -> global:whereis_name(Name);
+lookup({via, Module, Name}) -> Module:whereis_name(Name);
+lookup(Other) -> Other.
+
+check_free(Pid, #scope{owner = Own}) ->
+    case supervisorring_test_scope:find(Pid) of
+        #scope{owner = Own} ->
+            ok;
+        #scope{owner = Other, test = Test} when is_pid(Other) ->
+            await_end(Other, Test, Pid);
+        _ ->
+            check_not_a_server(Pid)
+    end.
+
+%% The sandbox of the previous test may still be ending, and would take this allowance with it.
+await_end(Owner, Test, Pid) ->
+    case is_process_alive(Test) of
+        true ->
+            refuse({in_another_sandbox, Pid},
+                   <<"a process that no other running test uses; such tests cannot be async">>);
+        false ->
+            Monitor = monitor(process, Owner),
+            receive {'DOWN', Monitor, _, _, _} -> ok end
+    end.
+
+%% Its timers and messages go to the ring's store, whatever its calls reach.
+check_not_a_server(Pid) ->
+    case maps:from_list(supervisorring_identity:dictionary(Pid)) of
+        #{?HANDLER_KEY := _} -> refuse_server(Pid);
+        #{'$initial_call' := {supervisorring_server, init, 1}} -> refuse_server(Pid);
+        #{} -> ok
+    end.
+
+-spec refuse_server(pid()) -> no_return().
+refuse_server(Pid) ->
+    refuse({bad_process, Pid}, <<"no server on demand; start the sandbox with its supervisor">>).
 
 %% @doc Ends the sandbox that the calling process has started, so that it can start another one.
 -spec stop() -> ok.
@@ -50,7 +144,8 @@ stop() ->
 %% those that their handlers have added. It does not wait for tasks.
 %%
 %% If a handler crashes, all else is still delivered, and the function then exits with
-%% `{Reason, {delivering, Message, {Sup, Id}}}'. That message or timer stays pending.
+%% `{Reason, {delivering, Message, {Sup, Id}}}'. That message or timer stays pending. A strict
+%% sandbox retries it as `advance/1' moves the clock, and exits so when it becomes a dead letter.
 -spec settle() -> ok.
 settle() -> advance(0).
 

@@ -28,14 +28,14 @@ stream(Sup) ->
 
 -spec fold_ids(supervisorring:sup(), fun((supervisorring:id(), Acc) -> Acc), Acc) -> Acc.
 fold_ids(Sup, Fun, Acc) ->
-    case supervisorring_test_scope:sandbox(Sup) of
+    case supervisorring_test_scope:sandbox_to_read(Sup) of
         none -> supervisorring_on_demand:fold_ids(Sup, Fun, Acc);
         _Sandbox -> fold(Sup, fun(Id, _State, In) -> Fun(Id, In) end, Acc)
     end.
 
 -spec stream_ids(supervisorring:sup()) -> Enumerable :: term().
 stream_ids(Sup) ->
-    case supervisorring_test_scope:sandbox(Sup) of
+    case supervisorring_test_scope:sandbox_to_read(Sup) of
         none ->
             supervisorring_on_demand:stream_ids(Sup);
         _Sandbox ->
@@ -44,7 +44,7 @@ stream_ids(Sup) ->
 
 -spec open(supervisorring:sup()) -> scan().
 open(Sup) ->
-    case supervisorring_test_scope:sandbox(Sup) of
+    case supervisorring_test_scope:sandbox_to_read(Sup) of
         none ->
             supervisorring_discovery:await(Sup, supervisorring_deadline:from_timeout(5000)),
             {start, server_module(Sup)};

@@ -2,15 +2,12 @@
 %% formats, and cnode/worker/server/server_protocol.h is the same on a C node.
 -module(supervisorring_envelope).
 
--export([wrap/3, wrap/4, unwrap/1, callers/1, meta/1, expiry/1, deadline/1]).
+-export([wrap/4, unwrap/1, callers/1, meta/1, expiry/1, deadline/1]).
 
 -type wall_ms() :: integer().
 
 %% The clock of a server's member may be so much ahead of the caller's.
 -define(CLOCK_SKEW_MS, 30000).
-
--spec wrap([supervisorring:child_name()], Callers :: [pid()], Call :: tuple()) -> tuple().
-wrap(Blocked, Callers, Call) -> wrap(Blocked, Callers, none, Call).
 
 %% Adds the servers that wait for a call, the processes for which its caller works, and its meta.
 %% Release 0.7 ignores a field that is no list of callers.

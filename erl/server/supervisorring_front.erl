@@ -354,6 +354,7 @@ run(Kind, From, Job, Callers, Meta, #server{handler = Handler} = Server) ->
     ?HANDLER:run(Handler, Job, Callers, Meta),
     Now = now_us(),
     Running = Server#server{phase = {Kind, From, Now}, job = Job, callers = Callers},
+    supervisorring_host:note_job(Kind, Server#server.host),
     case Kind of
         request -> used(Now, Running);
         other -> Running

@@ -4,7 +4,7 @@
 
 -include("supervisorring_test.hrl").
 
--export([ring/1, test/4, child/1, callers/1, count_step/1]).
+-export([ring/1, test/4, child/1, callers/1, note_job/2, count_step/1]).
 -export([restore/2, read_rows/2, begin_commit/3, commit_result/2]).
 -export([is_candidate/1, notify/3, timer_ms/1]).
 
@@ -32,6 +32,18 @@ child(#test{child = Child}) -> Child.
 -spec callers(host()) -> [pid()].
 callers(#ring{}) -> [];
 callers(#test{callers = Callers}) -> Callers.
+
+%% The server has given its handler a job. Only a request counts as a use.
+-spec note_job(request | other, host()) -> ok.
+note_job(_Kind, #ring{}) -> ok;
+note_job(Kind, #test{} = Host) -> stir(Kind, Host).
+
+%% The step comes last, so whoever has seen it counted can rely on the owner's having the message.
+stir(_Kind, #test{scope = #scope{owner = none}}) ->
+    ok;
+stir(Kind, #test{child = Child, scope = #scope{owner = Owner} = Scope}) ->
+    Owner ! {stirred, Child, Kind},
+    supervisorring_test_scope:count_step(Scope).
 
 %% The server's handler has ended a job.
 -spec count_step(host()) -> ok.
@@ -61,7 +73,8 @@ read_rows(Query, #test{table = Table}) -> {ok, supervisorring_test_table:read_ro
           {Request :: reference(), Generation :: term()}.
 begin_commit(Save, Edits, #ring{}) ->
     supervisorring_checkpoint:begin_commit(Save, Edits);
-begin_commit(Save, Edits, #test{table = Table}) ->
+begin_commit(Save, Edits, #test{table = Table} = Host) ->
+    stir(other, Host),
     {supervisorring_test_table:commit(Table, Save, Edits), test}.
 
 -spec commit_result(Message :: tuple(), Generation :: term()) ->

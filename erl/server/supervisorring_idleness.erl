@@ -3,6 +3,7 @@
 -module(supervisorring_idleness).
 
 -include("../supervisorring.hrl").
+-include("supervisorring_test.hrl").
 
 -export([new/2, start/2, used/2, used_at/1, last_use/3, reminded/5]).
 -export([await_erasure/0, watch_deletion/1, prepare_passivation/2]).
@@ -35,7 +36,14 @@ start(Ledger, #idleness{passivate_after = After} = Idleness) ->
     watch_deletion(Ledger),
     case deletion(Ledger) of
         due -> used(now_us(), Idleness);
-        _ -> used(now_us() + ?FIRST_REQUEST_US, Idleness)
+        _ -> used(now_us() + first_request_us(), Idleness)
+    end.
+
+%% A strict sandbox passivates by its own clock, so real time must not keep a server busy there.
+first_request_us() ->
+    case supervisorring_test_scope:own() of
+        #scope{is_strict = true} -> 0;
+        _ -> ?FIRST_REQUEST_US
     end.
 
 -spec used(Us :: integer(), idleness()) -> idleness().

@@ -3,12 +3,13 @@
 
 -include("supervisorring_test.hrl").
 
--export([call/4, send/3, whereis/2, remove/2, read/2, records/2, messages/2]).
+-export([call/4, send/3, whereis/2, remove/2, read/2, records/2, messages/3]).
 
 -type scope() :: supervisorring_test_scope:scope().
 -type name() :: supervisorring:child_name().
 
 -define(OWNER, supervisorring_sandbox_owner).
+-define(ROWS, supervisorring_test_rows).
 
 %% Makes one attempt of supervisorring_server_call, and exits as supervisorring_call:call/4 does.
 -spec call(name(), Request :: term(), Ms :: non_neg_integer(), scope()) -> Reply :: term().
@@ -53,7 +54,7 @@ remove(Name, Scope) ->
     end.
 
 remove_sender({ok, Pid}) ->
-    case supervisorring_test_rows:delete_server(Pid) of
+    case ?ROWS:delete_server(Pid) of
         done -> ok;
         {failed, Reason} -> {error, {unsent_messages, Reason}}
     end;
@@ -74,12 +75,21 @@ records(Sup, Scope) ->
     [{Id, Record} || {{Of, Id}, Table} <- ?OWNER:tables(Scope), Of =:= Sup,
                      {Record, _Rows} <- [supervisorring_test_table:read(Table)]].
 
-%% Returns the entries of supervisorring_messages:list/2, with their messages still encoded.
--spec messages(name(), scope()) -> [map()].
-messages({_Sup, Id} = Name, Scope) ->
-    SideRows = case read(Name, Scope) of {_Record, Rows} -> Rows; [] -> [] end,
-    [(entry(Row))#{id => Id, number => Number, at => Due}
-     || #row{number = Number, due = Due} = Row <- supervisorring_test_rows:read(SideRows)].
+%% Answers a request of supervisorring_messages, as cnode/api/data/message_requests.h describes it.
+-spec messages(supervisorring:sup(), Request :: tuple(), scope()) ->
+          {ok, [map()]} | {ok, [supervisorring:id()], done} | {error, binary()}.
+messages(Sup, {list, Id}, Scope) ->
+    SideRows = case read({Sup, Id}, Scope) of {_Record, Rows} -> Rows; [] -> [] end,
+    Pending = [{Number, with_crashes((entry(Row))#{at => Due}, Row, Scope)}
+               || #row{number = Number, due = Due} = Row <- ?ROWS:read(SideRows)],
+    Dead = [{Number, dead_entry(Letter)} || {Number, Letter} <- ?ROWS:dead_letters(SideRows)],
+    {ok, [Entry#{id => Id, number => Number}
+          || {Number, Entry} <- lists:keysort(1, Pending ++ Dead)]};
+messages(Sup, {dead, _Cursor}, Scope) ->
+    {ok, [Id || {{Of, Id}, Table} <- ?OWNER:tables(Scope), Of =:= Sup,
+                ?ROWS:dead_letters(supervisorring_test_table:side_rows(Table)) =/= []], done};
+messages(_Sup, _Change, _Scope) ->
+    {error, <<"a sandbox can only list messages and dead letters">>}.
 
 entry(#row{queue = {message, Target}, body = {Bytes, _Crashes, _Postponements}}) ->
     #{kind => message, message => Bytes, to => Target};
@@ -87,3 +97,10 @@ entry(#row{queue = {timer, Name}, body = {_Callback, Bytes, _At, 0, _Crashes}}) 
     #{kind => timer, message => Bytes, name => Name};
 entry(#row{queue = {timer, Name}, body = {_Callback, Bytes, _At, Every, _Crashes}}) ->
     #{kind => timer, message => Bytes, name => Name, every => Every}.
+
+%% Any other sandbox counts no crashes.
+with_crashes(Entry, Row, #scope{is_strict = true}) -> Entry#{crashes => ?ROWS:crashes(Row)};
+with_crashes(Entry, _Row, #scope{}) -> Entry.
+
+dead_entry({_Callback, Bytes, {FromOrName, Source}, Reason, At}) ->
+    #{kind => dead, message => Bytes, FromOrName => Source, reason => Reason, at => At}.

@@ -1,7 +1,8 @@
 %% Stands in for the dispatcher in a sandbox. It runs in the test's process, and delivers the saved
 %% messages and timers one at a time, so that a test takes the same course in every run.
 %%
-%% A queue whose first row fails is left out for the rest of a run. All else is still delivered.
+%% A queue whose first row fails, and is not retried, is left out for the rest of a run. All else is
+%% still delivered.
 -module(supervisorring_sandbox_dispatcher).
 
 -include("supervisorring_test.hrl").
@@ -12,15 +13,11 @@
 -type name() :: supervisorring:child_name().
 -type failure() :: {failed, Reason :: term(), Target :: name(), Message :: term()}.
 
-%% The queues sort by their turn.
--record(queue, {due :: supervisorring_requests:time(),
-                server :: name(),
-                rows :: [supervisorring_test_rows:row()]}).
-
 -record(run, {scope :: scope(),
               until :: supervisorring_requests:time(),
               rounds = 0 :: non_neg_integer(), % since the clock has last moved
-              failed = [] :: [{{name(), Queue :: term()}, failure()}]}). % the newest first
+              skipped = #{} :: supervisorring_sandbox_agenda:skipped(),
+              result = ok :: ok | failure()}).
 
 -define(OWNER, supervisorring_sandbox_owner).
 -define(ROWS, supervisorring_test_rows).
@@ -33,37 +30,39 @@
 run(Ms, Scope) ->
     settle(#run{scope = Scope, until = supervisorring_test_scope:clock(Scope) + Ms}).
 
-settle(#run{scope = Scope} = Run) ->
+settle(#run{scope = Scope, skipped = Skipped} = Run) ->
     case is_at_rest(Scope) of
-        true -> after_rest(queues(Run), Run);
+        true -> after_rest(?OWNER:next_time(Skipped, Scope), Run);
         false -> next_round(Run)
     end.
 
-after_rest([#queue{due = First} | _] = Queues, #run{scope = Scope, until = Until} = Run)
-  when First =< Until ->
+after_rest(Next, #run{scope = Scope, until = Until} = Run) when Next =< Until ->
     Before = supervisorring_test_scope:clock(Scope),
-    supervisorring_test_scope:move_clock(First, Scope),
-    Rounds = case First > Before of true -> 0; false -> Run#run.rounds end,
+    supervisorring_test_scope:move_clock(Next, Scope),
+    Rounds = case Next > Before of true -> 0; false -> Run#run.rounds end,
 
-    Due = [Queue || #queue{due = At} = Queue <- Queues, At =< max(First, Before)],
-    next_round(lists:foldl(fun deliver_queue/2, Run#run{rounds = Rounds}, Due));
-after_rest(_Queues, #run{scope = Scope, until = Until, failed = Failed}) ->
+    %% A delivery would make a server's passivation at the same instant obsolete, so those go first.
+    Due = ?OWNER:due(max(Next, Before), Run#run.skipped, Scope),
+    _ = [passivate(Server, Scope) || #item{server = Server, work = {passivate, _}} <- Due],
+    Queues = [Item || #item{work = [_ | _]} = Item <- Due],
+    next_round(lists:foldl(fun deliver_queue/2, Run#run{rounds = Rounds}, Queues));
+after_rest(_Next, #run{scope = Scope, until = Until, result = Result}) ->
     supervisorring_test_scope:move_clock(Until, Scope),
-    case lists:reverse(Failed) of
-        [] -> ok;
-        [{_Queue, First} | _] -> First
-    end.
+    Result.
 
-next_round(#run{rounds = ?MAX_ROUNDS} = Run) ->
-    {endless, lists:usort([Server || #queue{server = Server} <- queues(Run)])};
+next_round(#run{rounds = ?MAX_ROUNDS, skipped = Skipped, scope = Scope}) ->
+    Items = ?OWNER:due(infinity, Skipped, Scope),
+    {endless, lists:usort([Server || #item{server = Server, work = [_ | _]} <- Items])};
 next_round(#run{rounds = Rounds} = Run) ->
     settle(Run#run{rounds = Rounds + 1}).
 
-%% A server that is at work may give work to one that has been visited already. It has then ended a
-%% job since the visits began.
+%% A server that is at work may give work to one that seemed idle, or has been visited already. It
+%% has then counted a step since the visits began.
 is_at_rest(Scope) ->
     Before = supervisorring_test_scope:steps(Scope),
-    lists:foreach(fun(Name) -> visit(?OWNER:await(Name, Scope)) end, ?OWNER:instances(Scope)),
+    Restless = ?OWNER:restless(Scope),
+    lists:foreach(fun({Name, _Mark}) -> visit(?OWNER:await(Name, Scope)) end, Restless),
+    ?OWNER:visited(Restless, Scope),
     supervisorring_test_scope:steps(Scope) =:= Before.
 
 %% A server answers `sys' once its queue is empty and saved. The first request also has the handler
@@ -78,25 +77,32 @@ visit(Pid) ->
         exit:_HasEnded -> ok
     end.
 
-queues(#run{scope = Scope, failed = Failed}) ->
-    lists:sort([#queue{due = Due, server = Server, rows = Rows}
-                || {Server, Table} <- ?OWNER:tables(Scope),
-                   {Queue, [#row{due = Due} | _] = Rows} <- maps:to_list(by_queue(Table)),
-                   not lists:keymember({Server, Queue}, 1, Failed)]).
+%% As on a ring, a server with a task or a deferred reply is asked again after its idle time.
+passivate(Name, Scope) ->
+    Pid = ?OWNER:await(Name, Scope),
+    try is_pid(Pid) andalso gen_server:call(Pid, '$last_use', infinity) of
+        false -> ok;
+        busy -> ?OWNER:note_use(Name, Scope);
+        _UsedAt -> ?OWNER:passivate(Name, Pid, Scope)
+    catch
+        exit:{_HasEnded, {gen_server, call, _}} -> ok
+    end.
 
-by_queue(Table) ->
-    Rows = ?ROWS:read(supervisorring_test_table:side_rows(Table)),
-    maps:groups_from_list(fun(#row{queue = Queue}) -> Queue end, Rows).
+%% Deliveries
 
-deliver_queue(#queue{rows = []}, Run) ->
+deliver_queue(#item{server = Server, work = Rows}, Run) -> deliver_rows(Server, Rows, Run).
+
+deliver_rows(_Server, [], Run) ->
     Run;
-deliver_queue(#queue{server = Server, rows = [Row | Later]} = Queue, #run{scope = Scope} = Run) ->
+deliver_rows(Server, [Row | Later], #run{scope = Scope, skipped = Skipped} = Run) ->
     try deliver(Server, Row, Scope) of
         done ->
-            deliver_queue(Queue#queue{rows = Later}, Run);
-        {failed, Reason} ->
-            Failure = {failed, Reason, target(Server, Row), ?ROWS:message(Row)},
-            Run#run{failed = [{{Server, Row#row.queue}, Failure} | Run#run.failed]};
+            deliver_rows(Server, Later, Run);
+        {buried, Reason} ->
+            deliver_rows(Server, Later, note_failure(Reason, Server, Row, Run));
+        {Failed, Reason} when Failed =:= failed; Failed =:= unavailable ->
+            Skips = Run#run{skipped = Skipped#{{Server, Row#row.queue} => true}},
+            note_failure(Reason, Server, Row, Skips);
         _PostponedOrStale ->
             Run
     catch
@@ -104,33 +110,80 @@ deliver_queue(#queue{server = Server, rows = [Row | Later]} = Queue, #run{scope 
         exit:{_Reason, {gen_server, call, _}} -> Run
     end.
 
+note_failure(Reason, Server, Row, #run{result = ok} = Run) ->
+    Run#run{result = {failed, Reason, target(Server, Row), ?ROWS:message(Row)}};
+note_failure(_Reason, _Server, _Row, Run) ->
+    Run.
+
 target(_Server, #row{queue = {message, Target}}) -> Target;
 target(Server, #row{queue = {timer, _Name}}) -> Server.
 
-deliver(Server, #row{queue = {timer, _Name}} = Row, Scope) ->
+deliver(Server, Row, #scope{is_strict = IsStrict} = Scope) ->
+    case attempt(Server, Row, Scope) of
+        {failed, Reason} when IsStrict -> retry(Reason, Server, Row, Scope);
+        Outcome -> conclude(Outcome, Server, Row, Scope)
+    end.
+
+attempt(Server, #row{queue = {timer, _Name}} = Row, Scope) ->
     Now = supervisorring_test_scope:clock(Scope),
     Again = ?ROWS:periodic_time(Row, Now),
     at(Server, fun(Pid) -> ?ROWS:fire(Pid, Row, Now, Again) end, Row, Scope);
-deliver(Sender, #row{queue = {message, Target}} = Row, Scope) ->
-    case at(Target, fun(Pid) -> ?ROWS:deliver(Pid, Sender, Row) end, Row, Scope) of
+attempt(Sender, #row{queue = {message, Target}} = Row, Scope) ->
+    at(Target, fun(Pid) -> ?ROWS:deliver(Pid, Sender, Row) end, Row, Scope).
+
+%% Tells the sender of a message what has happened at its target.
+conclude(done, Sender, #row{queue = {message, _}} = Row, Scope) ->
+    at(Sender, fun(Pid) -> ?ROWS:erase(Pid, [Row]) end, Row, Scope);
+conclude({postponed, Ms}, Sender, Row, Scope) ->
+    postpone(Ms, Sender, Row, Scope);
+conclude(Outcome, _Server, _Row, _Scope) ->
+    Outcome.
+
+postpone(Ms, Server, Row, Scope) ->
+    Now = supervisorring_test_scope:clock(Scope),
+    case at(Server, fun(Pid) -> ?ROWS:postpone(Pid, Row, Now, Ms) end, Row, Scope) of
+        done -> {postponed, Ms};
+        Outcome -> Outcome
+    end.
+
+retry(Reason, Server, Row, Scope) ->
+    case supervisorring_sandbox_retries:next_attempt(Row) of
+        {Ms, Counted} -> postpone(Ms, Server, Counted, Scope);
+        none -> bury(Reason, Server, Row, Scope)
+    end.
+
+bury(Reason, Server, Row, Scope) ->
+    Now = supervisorring_test_scope:clock(Scope),
+    Letter = supervisorring_sandbox_retries:dead_letter(Server, Row, Reason, Now),
+    Target = target(Server, Row),
+
+    case at(Target, fun(Pid) -> save_letter(Pid, Letter, Server, Row, Now) end, Row, Scope) of
         done ->
-            at(Sender, fun(Pid) -> ?ROWS:erase(Pid, [Row]) end, Row, Scope);
-        {postponed, Ms} ->
-            Now = supervisorring_test_scope:clock(Scope),
-            case at(Sender, fun(Pid) -> ?ROWS:postpone(Pid, Row, Now, Ms) end, Row, Scope) of
-                done -> {postponed, Ms};
+            emit_burial(Target, Letter),
+            case conclude(done, Server, Row, Scope) of
+                done -> {buried, Reason};
                 Outcome -> Outcome
             end;
-        Outcome ->
-            Outcome
+        %% The target has no room for further dead letters.
+        full -> {failed, Reason};
+        Outcome -> Outcome
     end.
+
+save_letter(Pid, Letter, _Server, #row{queue = {timer, _}} = Row, Now) ->
+    ?ROWS:bury_timer(Pid, Row, ?ROWS:periodic_time(Row, Now), Letter);
+save_letter(Pid, Letter, Sender, #row{queue = {message, _}} = Row, _Now) ->
+    ?ROWS:bury_message(Pid, Sender, Row, Letter).
+
+emit_burial({Sup, Id}, {_Callback, Bytes, {FromOrName, Source}, Reason, _At}) ->
+    supervisorring_emitter:dead_letter(#{supervisor => Sup, id => Id, FromOrName => Source,
+                                         message => Bytes, reason => Reason}).
 
 %% An activation works for the callers of the row that causes it.
 at({Sup, _} = Name, Request, Row, #scope{servers = Servers} = Scope)
   when is_map_key(Sup, Servers) ->
     case ?OWNER:activate(Name, ?ROWS:callers(Row), infinity, Scope) of
         {ok, Pid} -> Request(Pid);
-        {error, Reason} -> {failed, Reason}
+        {error, Reason} -> {unavailable, Reason}
     end;
 at({Sup, _Id}, _Request, _Row, _Scope) ->
-    {failed, {not_in_sandbox, Sup}}.
+    {unavailable, {not_in_sandbox, Sup}}.

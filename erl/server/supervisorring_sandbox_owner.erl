@@ -8,33 +8,44 @@
 
 -include("supervisorring_test.hrl").
 
--export([start/1, stop/1, activate/4, cast/3, await/2, whereis/2, terminate_server/2, remove/2]).
--export([instances/1, tables/1, table/2]).
+-export([start/2, stop/1, activate/4, cast/3, await/2, whereis/2, terminate_server/2, remove/2]).
+-export([allow/2, tables/1, table/2]).
+-export([restless/1, visited/2, next_time/2, due/3, passivate/3, note_use/2]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
 
 -type scope() :: supervisorring_test_scope:scope().
 -type name() :: supervisorring:child_name().
+-type time() :: supervisorring_requests:time().
+-type visit() :: {name(), supervisorring_sandbox_activity:mark()}.
 -type request() :: {activate, Callers :: [pid()]} | {cast, term(), Callers :: [pid()]}
                  | await | terminate | remove.
 
 -record(instance, {parent :: pid(),
                    pid = starting :: starting | pid(),
                    is_ending = false :: boolean(),
+                   used_at :: time(), % by the sandbox's clock
                    waiting = [] :: [{request(), gen_server:from() | none}]}). % the newest first
 
 -record(sandbox, {scope :: scope(),
                   callers :: [pid()], % the test, and those for which it works
+                  passivate_after :: #{supervisorring:sup() => timeout()},
+                  allowed = [] :: [pid()],
                   tables = #{} :: #{name() => ets:table()},
-                  instances = #{} :: #{name() => #instance{}}}).
+                  instances = #{} :: #{name() => #instance{}},
+                  activity :: supervisorring_sandbox_activity:activity(),
+                  %% It has each server as that was when it was last visited.
+                  agenda :: supervisorring_sandbox_agenda:agenda()}).
 
+-define(ACTIVITY, supervisorring_sandbox_activity).
+-define(AGENDA, supervisorring_sandbox_agenda).
 %% This is the default of a child spec.
 -define(SHUTDOWN_MS, 5000).
 
 %% The sandbox ends with the calling process.
--spec start(#{supervisorring:sup() => module()}) -> scope().
-start(Servers) ->
-    Scope = (supervisorring_test_scope:new())#scope{servers = Servers},
-    {ok, Owner} = gen_server:start(?MODULE, {Scope, supervisorring_callers:own()}, []),
+-spec start(scope(), PassivateAfter :: #{supervisorring:sup() => timeout()}) -> scope().
+start(Scope, PassivateAfter) ->
+    Arguments = {Scope, PassivateAfter, supervisorring_callers:own()},
+    {ok, Owner} = gen_server:start(?MODULE, Arguments, []),
     Scope#scope{owner = Owner}.
 
 -spec stop(scope()) -> ok.
@@ -63,15 +74,42 @@ terminate_server(Name, Scope) -> ask({for, Name, terminate}, Scope).
 -spec remove(name(), scope()) -> ok | has_messages.
 remove(Name, Scope) -> ask({for, Name, remove}, Scope).
 
-%% It includes those that start or end.
--spec instances(scope()) -> [name()].
-instances(Scope) -> ask(instances, Scope).
+%% The sandbox serves that process until it ends.
+-spec allow(pid(), scope()) -> ok.
+allow(Pid, Scope) -> ask({allow, Pid}, Scope).
 
 -spec tables(scope()) -> [{name(), ets:table()}].
 tables(Scope) -> ask(tables, Scope).
 
 -spec table(name(), scope()) -> {ok, ets:table()} | error.
 table(Name, Scope) -> ask({table, Name}, Scope).
+
+%% For the dispatcher
+
+%% Returns the servers that may have work, including those that start or end.
+-spec restless(scope()) -> [visit()].
+restless(Scope) -> ask(restless, Scope).
+
+%% Those servers have been seen without work, so the agenda takes in what they have saved.
+-spec visited([visit()], scope()) -> ok.
+visited(Visits, Scope) -> ask({visited, Visits}, Scope).
+
+-spec next_time(?AGENDA:skipped(), scope()) -> time() | infinity.
+next_time(Skipped, Scope) -> ask({next_time, Skipped}, Scope).
+
+-spec due(time() | infinity, ?AGENDA:skipped(), scope()) -> [?AGENDA:item()].
+due(Time, Skipped, Scope) -> ask({due, Time, Skipped}, Scope).
+
+%% These two send what a server sends itself, through supervisorring_host.
+-spec passivate(name(), pid(), scope()) -> ok.
+passivate(Name, Pid, #scope{owner = Owner}) ->
+    Owner ! {passivate, Name, Pid},
+    ok.
+
+-spec note_use(name(), scope()) -> ok.
+note_use(Name, #scope{owner = Owner}) ->
+    Owner ! {stirred, Name, request},
+    ok.
 
 ask(Request, Scope) -> ask(Request, infinity, Scope).
 
@@ -85,11 +123,17 @@ ask(Request, Timeout, #scope{owner = Owner}) ->
 
 %% The process
 
--spec init({scope(), Callers :: [pid(), ...]}) -> {ok, #sandbox{}}.
-init({Scope, [Test | _] = Callers}) ->
+-spec init({scope(), #{supervisorring:sup() => timeout()}, Callers :: [pid(), ...]}) ->
+          {ok, #sandbox{}}.
+init({Given, PassivateAfter, [Test | _] = Callers}) ->
     process_flag(trap_exit, true),
     _ = monitor(process, Test),
-    {ok, #sandbox{scope = Scope#scope{owner = self()}, callers = Callers}}.
+
+    %% An allowed process finds the scope here.
+    Scope = Given#scope{owner = self()},
+    supervisorring_test_scope:enter(Scope),
+    {ok, #sandbox{scope = Scope, callers = Callers, passivate_after = PassivateAfter,
+                  activity = ?ACTIVITY:new(), agenda = ?AGENDA:new()}}.
 
 -spec handle_call(term(), gen_server:from(), #sandbox{}) ->
           {reply, term(), #sandbox{}} | {noreply, #sandbox{}}.
@@ -102,8 +146,17 @@ handle_call({whereis, Name}, _From, Sandbox) ->
         {running, Pid} -> {reply, Pid, Sandbox};
         _ -> {reply, undefined, Sandbox}
     end;
-handle_call(instances, _From, #sandbox{instances = Instances} = Sandbox) ->
-    {reply, maps:keys(Instances), Sandbox};
+handle_call({allow, Pid}, _From, #sandbox{allowed = Allowed} = Sandbox) ->
+    {reply, supervisorring_test_scope:allow(Pid), Sandbox#sandbox{allowed = [Pid | Allowed]}};
+handle_call(restless, _From, #sandbox{activity = Before} = Sandbox) ->
+    {Visits, Activity} = ?ACTIVITY:restless(Before),
+    {reply, Visits, Sandbox#sandbox{activity = Activity}};
+handle_call({visited, Visits}, _From, Sandbox) ->
+    {reply, ok, lists:foldl(fun note_visit/2, Sandbox, Visits)};
+handle_call({next_time, Skipped}, _From, #sandbox{agenda = Agenda} = Sandbox) ->
+    {reply, ?AGENDA:next_time(Skipped, Agenda), Sandbox};
+handle_call({due, Time, Skipped}, _From, #sandbox{agenda = Agenda} = Sandbox) ->
+    {reply, ?AGENDA:due(Time, Skipped, Agenda), Sandbox};
 handle_call(tables, _From, #sandbox{tables = Tables} = Sandbox) ->
     {reply, maps:to_list(Tables), Sandbox};
 handle_call({table, Name}, _From, #sandbox{tables = Tables} = Sandbox) ->
@@ -130,6 +183,8 @@ handle_cast({ended, Name, Reason}, #sandbox{tables = Tables} = Sandbox) ->
     {noreply, serve_all(Name, Waiting, Rest)}.
 
 -spec handle_info(term(), #sandbox{}) -> {noreply, #sandbox{}} | {stop, term(), #sandbox{}}.
+handle_info({stirred, Name, Kind}, #sandbox{activity = Activity} = Sandbox) ->
+    {noreply, used(Kind, Name, Sandbox#sandbox{activity = ?ACTIVITY:stir(Name, Activity)})};
 handle_info({passivate, Name, Pid}, Sandbox) ->
     case status(Name, Sandbox) of
         {running, Pid} ->
@@ -147,7 +202,9 @@ handle_info({'DOWN', _, process, _Test, _}, Sandbox) ->
 
 %% No callback may run after the test, whose mocks are gone by now.
 -spec terminate(Reason :: term(), #sandbox{}) -> ok.
-terminate(_Reason, #sandbox{instances = Instances}) ->
+terminate(_Reason, #sandbox{instances = Instances, allowed = Allowed}) ->
+    lists:foreach(fun supervisorring_test_scope:disallow/1, Allowed),
+
     Pids = [Each || #instance{pid = Pid, parent = Parent} <- maps:values(Instances),
                     Each <- [Pid, Parent], is_pid(Each)],
     Monitors = [monitor(process, Pid) || Pid <- Pids],
@@ -172,7 +229,7 @@ serve(Name, {Request, From} = Waiter, Sandbox) ->
         {passive, {cast, _, Callers}} -> wait(Name, Waiter, launch(Name, Callers, Sandbox));
         {passive, await} -> reply(From, undefined, Sandbox);
         {passive, terminate} -> reply(From, ok, Sandbox);
-        {passive, remove} -> reply(From, erase_record(Name, Sandbox), Sandbox)
+        {passive, remove} -> reply(From, erase_record(Name, Sandbox), stir(Name, Sandbox))
     end.
 
 %% The parent of an instance that has just ended has yet to report that.
@@ -200,16 +257,54 @@ fail(_Name, {{activate, _}, From}, Reason) ->
 fail(Name, {{cast, _, _}, none}, Reason) ->
     supervisorring_casts:undelivered(Name, Reason).
 
-erase_record(Name, #sandbox{tables = Tables}) ->
+erase_record(Name, #sandbox{tables = Tables} = Sandbox) ->
+    case {Tables, [Row || #row{queue = {message, _}} = Row <- saved_rows(Name, Sandbox)]} of
+        {_, [_ | _]} -> has_messages;
+        {#{Name := Table}, []} -> supervisorring_test_table:clear(Table);
+        {#{}, []} -> ok
+    end.
+
+saved_rows(Name, #sandbox{tables = Tables}) ->
     case Tables of
         #{Name := Table} ->
-            Rows = supervisorring_test_rows:read(supervisorring_test_table:side_rows(Table)),
-            case [Row || #row{queue = {message, _}} = Row <- Rows] of
-                [] -> supervisorring_test_table:clear(Table);
-                [_ | _] -> has_messages
-            end;
+            supervisorring_test_rows:read(supervisorring_test_table:side_rows(Table));
         #{} ->
-            ok
+            []
+    end.
+
+%% Activity
+
+stir(Name, #sandbox{activity = Activity, scope = Scope} = Sandbox) ->
+    supervisorring_test_scope:count_step(Scope),
+    Sandbox#sandbox{activity = ?ACTIVITY:stir(Name, Activity)}.
+
+used(Kind, Name, #sandbox{instances = Instances, scope = Scope} = Sandbox) ->
+    case Instances of
+        #{Name := Instance} when Kind =:= request ->
+            Used = Instance#instance{used_at = supervisorring_test_scope:clock(Scope)},
+            Sandbox#sandbox{instances = Instances#{Name := Used}};
+        #{} ->
+            Sandbox
+    end.
+
+note_visit({Name, _Mark} = Visit, #sandbox{activity = Activity, agenda = Agenda} = Sandbox) ->
+    Rows = saved_rows(Name, Sandbox),
+    case status(Name, Sandbox) of
+        {running, Pid} ->
+            Sandbox#sandbox{activity = ?ACTIVITY:rest(Visit, Pid, Activity),
+                            agenda = ?AGENDA:set(Name, Rows, passivation(Name, Sandbox), Agenda)};
+        passive ->
+            Sandbox#sandbox{activity = ?ACTIVITY:rest(Visit, undefined, Activity),
+                            agenda = ?AGENDA:set(Name, Rows, never, Agenda)};
+        %% It has ended or begun since its visit, so it needs another one.
+        changing ->
+            stir(Name, Sandbox)
+    end.
+
+passivation({Sup, _Id} = Name, #sandbox{passivate_after = PassivateAfter, instances = Instances}) ->
+    case maps:get(Sup, PassivateAfter, infinity) of
+        infinity -> never;
+        Ms -> (map_get(Name, Instances))#instance.used_at + Ms
     end.
 
 %% Instances
@@ -227,11 +322,11 @@ mark_ending(Name, #sandbox{instances = Instances} = Sandbox) ->
     set_instance(Name, (map_get(Name, Instances))#instance{is_ending = true}, Sandbox).
 
 set_instance(Name, Instance, #sandbox{instances = Instances} = Sandbox) ->
-    Sandbox#sandbox{instances = Instances#{Name => Instance}}.
+    stir(Name, Sandbox#sandbox{instances = Instances#{Name => Instance}}).
 
 take_instance(Name, #sandbox{instances = Instances} = Sandbox) ->
     {#instance{waiting = Waiting}, Rest} = maps:take(Name, Instances),
-    {Waiting, Sandbox#sandbox{instances = Rest}}.
+    {Waiting, stir(Name, Sandbox#sandbox{instances = Rest})}.
 
 launch(Name, Callers, #sandbox{tables = Tables} = Sandbox) when not is_map_key(Name, Tables) ->
     Table = ets:new(supervisorring_test_table, [public, ordered_set]),
@@ -241,7 +336,8 @@ launch({Sup, _} = Name, Callers, #sandbox{scope = Scope, tables = Tables} = Sand
     #scope{owner = Owner, servers = #{Sup := Module}} = Scope,
     Host = supervisorring_host:test(Name, map_get(Name, Tables), Scope, Sandbox#sandbox.callers),
     Parent = spawn_link(fun() -> run_instance(Owner, Module, Host, Callers) end),
-    set_instance(Name, #instance{parent = Parent}, Sandbox).
+    Now = supervisorring_test_scope:clock(Scope),
+    set_instance(Name, #instance{parent = Parent, used_at = Now}, Sandbox).
 
 %% This runs in the parent.
 run_instance(Owner, Module, Host, Callers) ->

@@ -309,6 +309,39 @@ defmodule ServerTest do
     assert_receive {:activated, []}, @wait
   end
 
+  test "a strict sandbox leaves the ring to running tests", %{server: server} do
+    supervise(server, passivate_after: :timer.hours(1))
+    tasks = start_supervised!(Task.Supervisor)
+    call(server, {:set, :ring})
+    of_ring = Supervisorring.whereis(server, 1)
+    read = fn -> receive do: ({:read, to} -> send(to, {:read, attempt(server)})) end
+
+    {_test, monitor} =
+      spawn_monitor(fn ->
+        Sandbox.start([{server, server}], strict: true)
+        call(server, {:set, :sandbox})
+        Sandbox.advance(:timer.hours(1) - 1)
+        assert Supervisorring.whereis(server, 1)
+        Sandbox.advance(1)
+        refute Supervisorring.whereis(server, 1)
+        assert {_, {:bad_process, _}, _} = catch_error(Sandbox.allow(self(), of_ring))
+        exit(Task.Supervisor.start_child(tasks, read))
+      end)
+
+    assert_receive {:DOWN, ^monitor, _, _, {:ok, late_task}}, @wait
+    send(late_task, {:read, self()})
+    assert_receive {:read, {:supervisorring, {:no_test, ^server}, _}}, @wait
+
+    assert Task.await(Task.Supervisor.async(tasks, fn -> attempt(server) end), @wait) == :ring
+    assert call(server, {:run, fn -> Supervisorring.call(server, 2, :get, @wait) end}) == 0
+  end
+
+  defp attempt(server) do
+    call(server, :get)
+  catch
+    :error, reason -> reason
+  end
+
   test "a sandbox hides a supervisor only from its own test", %{server: server} do
     shared = Module.concat(server, Shared)
     supervise(server)

@@ -14,7 +14,7 @@
 
 suite() -> [{timetrap, {seconds, 120}}].
 
-all() -> [{group, embedded}, {group, postgres}, {group, sandbox}, {group, of_own_ring}].
+all() -> [{group, Group} || Group <- [embedded, postgres, sandbox, strict_sandbox, of_own_ring]].
 
 groups() ->
     Cases = [rows_are_an_ordered_map, a_range_spans_pages, rows_are_saved_with_messages,
@@ -24,7 +24,7 @@ groups() ->
               rows_are_backed_up_and_exported, an_activation_and_a_range_change_all_rows_at_once],
     OfUpgrades = [a_new_version_may_change_only_rows, a_listing_saves_nothing_of_an_upgrade],
     [{embedded, Cases ++ OfRing}, {postgres, Cases ++ OfRing},
-     {sandbox, Cases ++ OfUpgrades ++ [bad_input_is_named]},
+     {sandbox, Cases ++ OfUpgrades ++ [bad_input_is_named]}, {strict_sandbox, Cases},
      {of_own_ring, [rows_move_with_their_servers, the_last_release_shares_the_rows]}].
 
 init_per_suite(Config) -> scripted_kit:init_per_suite(Config).

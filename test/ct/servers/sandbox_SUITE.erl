@@ -9,29 +9,46 @@
 
 -define(SUPERVISORS, [{a, fun_server}, {b, fun_server}]).
 -define(DAY, 86400000).
+-define(IDLE_MS, 300000).
 
 suite() -> [{timetrap, {seconds, 30}}].
 
-all() ->
+all() -> [{group, default}, {group, strict}].
+
+groups() ->
+    OfDefault = [a_crash_is_raised_and_stays_pending, an_endless_loop_is_named,
+                 idle_servers_stay_active],
+    [{default, of_both() ++ OfDefault}, {strict, of_both() ++ of_strict()}].
+
+of_both() ->
     [tests_at_once_share_nothing, spawned_processes_and_callers_find_it, it_ends_with_its_test,
      messages_wait_for_settle_and_keep_their_order, settle_follows_casts_and_plain_messages,
      timers_of_all_servers_fire_by_one_clock, a_periodic_timer_keeps_its_phase,
-     a_postponed_message_holds_up_only_its_queue, a_crash_is_raised_and_stays_pending,
-     a_killed_target_gets_its_message_once, a_missing_supervisor_is_named, an_endless_loop_is_named,
+     a_postponed_message_holds_up_only_its_queue, a_plain_message_arrives_at_its_instant,
+     a_killed_target_gets_its_message_once, a_missing_supervisor_is_named,
      callers_follow_their_own_messages, servers_are_found_listed_and_removed,
      an_activation_may_use_other_servers, a_failed_activation_fails_its_callers,
      a_single_server_reads_its_own_clock, a_single_server_shows_its_rows,
-     a_server_may_take_only_messages, bad_input_is_named].
+     a_server_may_take_only_messages, idle_servers_get_no_requests, allowed_processes_find_it,
+     an_allowance_passes_to_the_next_test, bad_input_is_named].
+
+of_strict() ->
+    [idle_servers_are_passivated, a_busy_server_is_not_passivated, a_message_is_retried,
+     a_timer_is_retried, a_failed_activation_uses_no_attempt, callers_without_a_test_are_refused].
+
+init_per_group(Group, Config) -> [{options, [{strict, true} || Group =:= strict]} | Config].
+
+end_per_group(_Group, _Config) -> ok.
 
 init_per_testcase(_Case, Config) ->
-    ok = supervisorring_sandbox:start(?SUPERVISORS),
+    ok = supervisorring_sandbox:start(?SUPERVISORS, proplists:get_value(options, Config)),
     Config.
 
 end_per_testcase(_Case, _Config) -> ok.
 
-tests_at_once_share_nothing(_Config) ->
+tests_at_once_share_nothing(Config) ->
     Test = fun(Number) ->
-        ok = supervisorring_sandbox:start(?SUPERVISORS),
+        ok = supervisorring_sandbox:start(?SUPERVISORS, proplists:get_value(options, Config)),
         Began = time_ms(),
         do({a, 1}, fun() -> schedule(bell, Number, fun() -> tell({b, 1}, add(Number)) end) end),
         advance(Number),
@@ -100,6 +117,185 @@ pass_on(Left, Next, Handlers) ->
         2 -> self() ! Next;
         3 -> supervisorring_server:after_save(fun() -> element(To, Handlers) ! Next end)
     end.
+
+%% Nothing but its pid shows that the listener has work, and the clock must not move on before that.
+a_plain_message_arrives_at_its_instant(_Config) ->
+    Began = time_ms(),
+    [Handler] = call({b, 1}, fun(_) -> [self()] end),
+    Pids = {Handler, supervisorring:whereis(b, 1)},
+    Note = fun(Times) -> erlang:yield(), Times ++ [time_ms() - Began] end,
+    Tick = effect(fun() -> element(1 + time_ms() rem 2, Pids) ! Note end),
+    do({a, 1}, fun() -> supervisorring_server:schedule(tick, Tick, [{every, 1}]) end),
+
+    advance(200),
+    ?assertEqual([Handler | lists:seq(1, 200)], state({b, 1})).
+
+%% Each instant sent two requests to every server, and read all their tables.
+idle_servers_get_no_requests(_Config) ->
+    do({b, 1}, fun() -> schedule(far, ?DAY, fun() -> ok end) end),
+    do({a, 1}, fun() -> supervisorring_server:schedule(tick, add(tick), [{every, 100}]) end),
+    settle(),
+    erlang:trace(supervisorring:whereis(b, 1), true, ['receive']),
+
+    advance(10000),
+    ?assertEqual(100, length(state({a, 1}))),
+    %% It may have been about to sleep, or to hibernate, when the sandbox looked.
+    {messages, Traces} = process_info(self(), messages),
+    Requests = [Each || {trace, _, _, {system, _, _} = Each} <- Traces],
+    ?assertMatch(Few when Few < 50, length(Requests)).
+
+idle_servers_stay_active(_Config) ->
+    state({a, 1}),
+    Pid = whereis_a(1),
+    advance(?DAY),
+    ?assert(is_process_alive(Pid)).
+
+idle_servers_are_passivated(_Config) ->
+    Active = fun() -> [Id || Id <- [read, 1, 1.0, timer, told], is_pid(whereis_a(Id))] end,
+    [state({a, Id}) || Id <- [read, 1, 1.0]],
+    do({a, timer}, fun() -> schedule(bell, 10, fun() -> tell({a, told}, add(1)) end) end),
+    advance(5),
+    state({a, read}),
+    whereis_a(1) ! add(plain),
+
+    advance(?IDLE_MS - 6),
+    ?assertEqual([read, 1, 1.0, timer, told], Active()),
+    ?assertEqual([[read, timer, told], [timer, told], []],
+                 [begin advance(Ms), Active() end || Ms <- [1, 5, 5]]),
+    ?assertEqual({[plain], [1]}, {state({a, 1}), state({a, told})}),
+
+    %% This server is activated only to save the erasure of its message.
+    do({a, timer}, fun() -> tell({b, 1}, add(1)) end),
+    ok = supervisorring:terminate_child(a, timer),
+    advance(?IDLE_MS),
+    ?assertEqual([], Active()).
+
+a_busy_server_is_not_passivated(_Config) ->
+    [Task] = call({a, 1}, fun(_) -> [element(1, spawn_monitor(timer, sleep, [infinity]))] end),
+    advance(?DAY),
+    ?assert(is_pid(whereis_a(1))),
+
+    %% The server takes any message for a fun, so it must not get a 'DOWN'.
+    do({a, 1}, fun() -> exit(Task, kill), receive {'DOWN', _, _, Task, _} -> ok end end),
+    advance(?IDLE_MS),
+    ?assertEqual(undefined, whereis_a(1)).
+
+a_message_is_retried(_Config) ->
+    Began = time_ms(),
+    Failing = failing(Began),
+    do({a, 1}, fun() -> tell({b, 1}, Failing), tell({b, 1}, add(next)) end),
+    settle(),
+    ?assertMatch([#{crashes := 1}, #{crashes := 0}], supervisorring_messages:list(a, 1)),
+
+    ?assertExit({asked, {delivering, Failing, {b, 1}}}, advance(?DAY)),
+    ?assertEqual([0, 250, 750, 1750, 3750, 7750, 15750, 31750, 61750, 91750], attempts()),
+    ?assertEqual({[next], []}, {state({b, 1}), supervisorring_messages:list(a, 1)}),
+    ?assertEqual([#{kind => dead, id => 1, from => {a, 1}, message => Failing,
+                    reason => <<"asked">>, at => Began + 91750}],
+                 [maps:remove(number, Dead) || Dead <- supervisorring_messages:dead_letters(b)]),
+
+    Picky = fun([mended]) -> [mended, taken] end,
+    Options = [{attempts, infinity}, {backoff, 10}],
+    do({a, 1}, fun() -> supervisorring_server:tell(b, 2, Picky, Options) end),
+    advance(115),
+    call({b, 2}, add(mended)),
+    advance(5),
+    ?assertEqual([mended, taken], state({b, 2})).
+
+%% Each period has its own attempts.
+a_timer_is_retried(_Config) ->
+    Failing = failing(time_ms()),
+    Options = [{every, 100}, {attempts, 4}, {backoff, {10, 25}}],
+    do({a, 1}, fun() -> supervisorring_server:schedule(tick, Failing, Options) end),
+
+    ?assertExit({asked, {delivering, Failing, {a, 1}}}, advance(299)),
+    ?assertEqual([100, 110, 130, 155, 200, 210, 230, 255], attempts()),
+    ?assertMatch([#{kind := timer, crashes := 0}, #{kind := dead, name := tick}, #{kind := dead}],
+                 supervisorring_messages:list(a, 1)).
+
+a_failed_activation_uses_no_attempt(_Config) ->
+    Id = {activate, fun(_) -> exit(no_database) end},
+    do({b, 1}, fun() -> supervisorring_server:tell(a, Id, hello, [{attempts, 1}]) end),
+    ?assertExit({no_database, {delivering, hello, {a, Id}}}, advance(?DAY)),
+    ?assertMatch([#{kind := message, crashes := 0}], supervisorring_messages:list(b, 1)).
+
+failing(Began) ->
+    Test = self(),
+    fun(_State) -> Test ! {attempt, time_ms() - Began}, exit(asked) end.
+
+attempts() -> receive {attempt, Ms} -> [Ms | attempts()] after 0 -> [] end.
+
+callers_without_a_test_are_refused(_Config) ->
+    Requests = [fun() -> call({a, 1}, add(1)) end,
+                fun() -> supervisorring:cast(a, 1, add(1)) end,
+                fun() -> supervisorring:whereis_name({a, 1}) end,
+                fun() -> supervisorring:send({a, 1}, add(1)) end,
+                fun() -> supervisorring:terminate_child(a, 1) end,
+                fun() -> supervisorring:remove_child(a, 1) end,
+                fun() -> supervisorring_messages:drop_all(a, 1) end],
+    [{Task, Test}] = server_kit:in_parallel(1, fun(_) ->
+        ok = supervisorring_sandbox:start(?SUPERVISORS, [{strict, true}]),
+        {agent(), self()}
+    end),
+    await_exit(Test),
+
+    [?assertMatch({'EXIT', {{supervisorring, {no_test, a}, _}, _}}, inside(Caller, Request))
+     || Caller <- [Task, stranger()], Request <- Requests],
+    ?assertEqual(none, inside(Task, fun() -> supervisorring_test_scope:sandbox(other) end)).
+
+allowed_processes_find_it(_Config) ->
+    [Stranger, Named] = [stranger(), stranger()],
+    true = register(allowed_by_name, Named),
+    ok = supervisorring_sandbox:allow(self(), Stranger),
+    ok = supervisorring_sandbox:allow(self(), Stranger),
+    ok = inside(Named, fun() -> supervisorring_sandbox:allow(Stranger, allowed_by_name) end),
+
+    inside(Stranger, fun() -> call({a, 1}, add(pid)) end),
+    inside(Named, fun() -> server_kit:in_parallel(1, fun(_) -> call({a, 1}, add(child)) end) end),
+    ?assertEqual([pid, child], state({a, 1})),
+    server_kit:in_parallel(1, fun(_) ->
+        ok = supervisorring_sandbox:start(?SUPERVISORS),
+        ?assertError({supervisorring, {in_another_sandbox, Named}, _},
+                     supervisorring_sandbox:allow(self(), Named))
+    end),
+
+    ok = supervisorring_sandbox:stop(),
+    ?assertEqual(none, inside(Named, fun supervisorring_test_scope:find/0)),
+    true = unregister(allowed_by_name).
+
+%% The sandbox of the last test is often still there when the next one begins.
+an_allowance_passes_to_the_next_test(_Config) ->
+    Shared = stranger(),
+    Test = fun() ->
+        ok = supervisorring_sandbox:start(?SUPERVISORS),
+        ok = supervisorring_sandbox:allow(self(), Shared),
+        exit({got, inside(Shared, fun() -> call({a, 1}, add(once)) end)})
+    end,
+    [begin
+         {_, Monitor} = spawn_monitor(Test),
+         ?assertEqual({got, [once]}, receive {'DOWN', Monitor, _, _, Reason} -> Reason end)
+     end || _ <- lists:seq(1, 100)].
+
+%% Returns an agent whose parent has ended.
+stranger() ->
+    [{Agent, Parent}] = server_kit:in_parallel(1, fun(_) -> {agent(), self()} end),
+    await_exit(Parent),
+    Agent.
+
+agent() ->
+    spawn(fun Serve() ->
+        receive {From, Fun} -> From ! {self(), catch Fun()}, Serve()
+        after 30000 -> ok
+        end
+    end).
+
+inside(Agent, Fun) ->
+    Agent ! {self(), Fun},
+    receive {Agent, Result} -> Result end.
+
+await_exit(Pid) ->
+    Monitor = monitor(process, Pid),
+    receive {'DOWN', Monitor, _, _, _} -> ok end.
 
 timers_of_all_servers_fire_by_one_clock(_Config) ->
     Began = time_ms(),
@@ -262,6 +458,12 @@ bad_input_is_named(_Config) ->
      || {What, Given} <- [{already_in_a_sandbox, []}, {{not_a_server, seats}, [{shows, seats}]},
                           {{not_a_server, lists}, [{a, lists}]}, {{bad_supervisor, a}, [a]},
                           {{bad_supervisors, a}, a}]],
+    [?assertError({supervisorring, {bad_option, Bad}, _}, supervisorring_sandbox:start([], Bad))
+     || Bad <- [[{strict, 1}], [{stict, true}], strict]],
+    [?assertError({supervisorring, {bad_process, Bad}, _},
+                  supervisorring_sandbox:allow(self(), Bad))
+     || Bad <- [nobody, {global, nobody}, {via, global, nobody}, "text"]],
+    ?assertError({supervisorring, no_sandbox, _}, supervisorring_sandbox:allow(init, self())),
     ?assertError({supervisorring, {bad_delay, -1}, _}, advance(-1)),
     ?assertExit({{{supervisorring, in_a_handler, _}, _}, _}, do({a, 1}, fun() -> settle() end)),
 
@@ -270,6 +472,8 @@ bad_input_is_named(_Config) ->
     ?assertError({supervisorring, no_sandbox, _}, supervisorring_sandbox:stop()).
 
 call({Sup, Id}, Fun) -> supervisorring:call(Sup, Id, Fun, 20000).
+
+whereis_a(Id) -> supervisorring:whereis(a, Id).
 
 state(Server) -> call(Server, fun(State) -> State end).
 

@@ -1,14 +1,17 @@
-%% Runs the cases for a ring against supervisorring_sandbox, in Erlang and Elixir, on a node without
-%% a port program. Those that are left out need C++, a real store, eviction, retries or an operator.
+%% Runs the cases for a ring against both kinds of sandbox, in Erlang and Elixir, on a node without
+%% a port program. Those that are left out need C++, a real store, eviction or an operator.
 -module(sandbox_conformance_SUITE).
 
 -compile([export_all, nowarn_export_all]).
 
 suite() -> [{timetrap, {seconds, 90}}].
 
-all() -> [{group, sandbox}].
+all() -> [{group, sandbox}, {group, strict_sandbox}].
 
-groups() -> [{sandbox, of_servers() ++ of_messages()}].
+%% The last case replaces the telemetry handler by which the others count crashes.
+groups() ->
+    Cases = of_servers() ++ of_messages() ++ [a_handler_postpones],
+    [{sandbox, Cases}, {strict_sandbox, Cases ++ [a_dead_letter_is_an_event]}].
 
 of_servers() ->
     [a_reply_does_not_wait_for_a_later_handler, a_cycle_names_its_ids,
@@ -26,13 +29,15 @@ of_messages() ->
      a_sender_that_cannot_start_is_not_removed, an_activation_posts_with_the_first_write,
      an_activation_leaves_a_timer_its_time, a_full_backlog_fails_the_sender, bad_input_is_named].
 
-init_per_group(sandbox, Config) -> scripted_kit:init_per_group(sandbox, Config).
+init_per_group(Group, Config) -> scripted_kit:init_per_group(Group, Config).
 
-end_per_group(sandbox, Config) -> scripted_kit:end_per_group(sandbox, Config).
+end_per_group(Group, Config) -> scripted_kit:end_per_group(Group, Config).
 
 servers(Case, Config) -> server_conformance_SUITE:Case(Config).
 
 messages(Case, Config) -> messages_SUITE:Case([delivers | Config]).
+
+delivery(Case, Config) -> delivery_SUITE:Case([delivers | Config]).
 
 a_reply_does_not_wait_for_a_later_handler(Config) -> servers(?FUNCTION_NAME, Config).
 a_cycle_names_its_ids(Config) -> servers(?FUNCTION_NAME, Config).
@@ -62,3 +67,6 @@ an_activation_posts_with_the_first_write(Config) -> messages(?FUNCTION_NAME, Con
 an_activation_leaves_a_timer_its_time(Config) -> messages(?FUNCTION_NAME, Config).
 a_full_backlog_fails_the_sender(Config) -> messages(?FUNCTION_NAME, Config).
 bad_input_is_named(Config) -> messages(?FUNCTION_NAME, Config).
+
+a_handler_postpones(Config) -> delivery(?FUNCTION_NAME, Config).
+a_dead_letter_is_an_event(Config) -> delivery(?FUNCTION_NAME, Config).

@@ -16,7 +16,7 @@ count_crashes() ->
 
 %% With `delivers' in the configuration, a process keeps delivering messages and moving the clock.
 start(Supervisors, Config) ->
-    supervisorring_sandbox:start(Supervisors),
+    supervisorring_sandbox:start(Supervisors, [{strict, proplists:get_bool(strict, Config)}]),
     Case = self(),
     proplists:get_bool(delivers, Config) andalso
         spawn(fun() -> deliver(monitor(process, Case)) end).

@@ -1,5 +1,5 @@
-%% A ring with scripted servers in each language, and the requests to them. For the group `sandbox'
-%% it is a node without a ring, on which each case has a sandbox.
+%% A ring with scripted servers in each language, and the requests to them. For the groups `sandbox'
+%% and `strict_sandbox' it is a node without a ring, on which each case has a sandbox.
 -module(scripted_kit).
 -include_lib("stdlib/include/assert.hrl").
 
@@ -25,6 +25,7 @@ init_per_group(sandbox, Config) ->
     load_elixir_server(Beam),
     in(Beam, fun sandbox_kit:count_crashes/0),
     [{mark, Mark}, {member, Beam}, {sandbox, true} | Config];
+init_per_group(strict_sandbox, Config) -> [{strict, true} | init_per_group(sandbox, Config)];
 init_per_group(postgres, Config) ->
     case postgres_kit:if_installed(Config) of
         {skip, _} = Skip -> Skip;

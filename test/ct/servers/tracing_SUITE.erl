@@ -15,7 +15,7 @@
 suite() -> [{timetrap, {seconds, 90}}].
 
 all() ->
-    [{group, embedded}, {group, sandbox}, a_remote_cast_runs_for_nobody,
+    [{group, embedded}, {group, sandbox}, {group, strict_sandbox}, a_remote_cast_runs_for_nobody,
      the_last_release_takes_requests_with_a_meta].
 
 groups() ->
@@ -24,7 +24,8 @@ groups() ->
     [{embedded, Everywhere ++ [a_meta_passes_between_kinds, a_client_sends_a_meta,
                                a_meta_outlasts_retries_and_burial, stored_metas_load,
                                a_meta_is_no_part_of_a_key, other_children_ignore_a_meta]},
-     {sandbox, Everywhere}].
+     {sandbox, Everywhere},
+     {strict_sandbox, Everywhere}].
 
 init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 

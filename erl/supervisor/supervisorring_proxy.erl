@@ -112,7 +112,14 @@ refuse(Message, Reason, Why, #proxy{key = Key}) ->
     logger:warning("supervisorring: refused a message to the C++ child ~tP: ~ts", [Key, 10, Why]),
     _ = [Alias ! {'DOWN', Alias, process, self(), Reason}
          || {'$gen_call', {_, [alias | Alias]}, _} <- [Message]],
-    ok.
+
+    %% The sender of a cast does not hear of this, so it cannot count the failure.
+    case Message of
+        {'$gen_cast', _} ->
+            supervisorring_outcomes:failed(element(1, Key), element(2, Key), {Reason, cast});
+        _ ->
+            ok
+    end.
 
 %% The program has the state, the timers that a suspension holds, and the terminate callback.
 -spec system({system, gen_server:from(), term()}) -> ok.

@@ -2,6 +2,8 @@
 
 #include <fcntl.h>
 #include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 
@@ -25,6 +27,10 @@ int wait_for(int fd, short event, Clock::time_point until) {
 }
 
 int connect_socket(int fd, const addrinfo& address, Clock::time_point until) {
+  // A request is written in parts, and the last would wait 40 ms for a delayed acknowledgement.
+  const int on = 1;
+  ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+
   if (::connect(fd, address.ai_addr, address.ai_addrlen) == 0) return 0;
   if (errno != EINPROGRESS) return errno;
   if (const int error = wait_for(fd, POLLOUT, until)) return error;

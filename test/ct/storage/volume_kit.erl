@@ -114,7 +114,8 @@ check_export(Path, Count) ->
 delete(Member, Rooms) ->
     each(Member, Rooms, fun({Id, _, _}) -> ok = supervisorring:remove_child(rooms, Id) end),
     File = filename:join(ring_cluster:data_dir("a"), "states.db"),
-    eventually(fun() -> filelib:file_size(File) < 8000000 end, true, ?MS).
+    %% Each room leaves a tombstone.
+    eventually(fun() -> filelib:file_size(File) < 8000000 + 500 * length(Rooms) end, true, ?MS).
 
 merge(#{node := Node} = Older, Members, Rooms) ->
     Cluster = voters_kit:status(Older, cluster),

@@ -21,13 +21,14 @@ constexpr std::array kWrapsValue{"badmatch", "case_clause", "badmap", "badrecord
                                  "bad_return_value"};
 // This project words the text that follows one of these.
 constexpr std::array kWrapsText{"not_saved", "bad_state", "backlog_full", "quarantined"};
-// A start fails with a bare text if the state cannot be restored. Only its beginning tells such a
+// A start or a delivery can fail with a bare text of this project. Only its beginning tells such a
 // text from that of an application.
 constexpr std::array kOwnOpenings{"the saved state of child ",
                                   "the saved part ",
                                   "the epoch of child ",
                                   "its saved state ",
                                   "the new instance ended: ",
+                                  "no member runs that supervisor",
                                   "no_quorum",
                                   "store_unavailable",
                                   "not_replicated",

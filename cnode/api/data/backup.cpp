@@ -191,7 +191,7 @@ void import_rest(ProcessContext& context, const BackupParts& parts,
   if (!page->is_paused) parts.dispatcher.restoring(context, slice);
   const auto imported = [parts, page, first](ProcessContext& in, const StoreResult& result) {
     if (!result) return page->done(result.to_term());
-    const Term positions = result.value();
+    const Term& positions = result.value();
     for (const Term& position : positions.elements())
       page->skipped.push_back(integer(first + position.to_int64()));
     if (page->next < page->records.size()) import_rest(in, parts, page);

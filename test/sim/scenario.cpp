@@ -52,6 +52,7 @@ SimClusterOptions cluster_options(const ScenarioOptions& life) {
     options.bank = life.bank;
     options.has_rows = life.has_rows;
     options.has_large_states = options.journals;
+    options.fetches_whole = life.busy;
     options.passivate_after = life.passivate_after;
     options.cluster_size = static_cast<std::size_t>(life.cluster_size);
   }

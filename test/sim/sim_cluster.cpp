@@ -280,6 +280,11 @@ CompositionConfig SimCluster::configure(const std::string& name,
                               .segment_length = 16,
                               .cache_bytes = 20'000,
                               .ticks_per_age = 20};
+  // With patches, even busy states would change more slowly than they are fetched.
+  if (options_.fetches_whole) {
+    composition.store_limits.page_rows = store::Limits{}.page_rows;
+    composition.store_limits.edit_log_bytes = 0;
+  }
   composition.options.list_sync = options_.list_sync.has_value() || options_.sync;
   composition.states_sync = options_.sync;
   composition.options.cluster_size = static_cast<unsigned>(options_.cluster_size);

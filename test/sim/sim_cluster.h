@@ -58,6 +58,7 @@ struct SimClusterOptions {
   bool has_files = false;
   Duration longest_write = kLongestWrite;
   bool has_large_states = false;  // see counter_state.h
+  bool fetches_whole = false;     // A member that catches up gets each state whole, in one page.
   bool has_spare = false;         // C nodes also run a supervisor without children.
   bool has_conflict = true;       // The C++ counters merge their states.
 };

@@ -2,12 +2,23 @@
 %% so a caller on a member has them without a request to the port program.
 -module(supervisorring_routing).
 
--export([has_gate/1, pin/2, has_cordon/0, is_bypassed/2, handoff_phase/2, is_ending/2]).
+-export([has_gate/1, is_ours/1, pin/2, has_cordon/0, is_bypassed/2, handoff_phase/2, is_ending/2]).
 
-%% Returns `unknown' for a legacy member, and for one that has not announced itself yet.
+%% C nodes and legacy members have no gate. Returns `unknown' until the program knows the member.
 -spec has_gate(node()) -> boolean() | unknown.
-has_gate(Node) when Node =:= node() -> true;
-has_gate(Node) -> supervisorring_recovery:get({gate, Node}, unknown).
+has_gate(Node) ->
+    case gate(Node) of
+        legacy -> false;
+        Known -> Known
+    end.
+
+%% Returns whether the member has said hello, which a legacy member never does.
+-spec is_ours(node()) -> boolean().
+is_ours(Node) -> is_boolean(gate(Node)).
+
+-spec gate(node()) -> boolean() | legacy | unknown.
+gate(Node) when Node =:= node() -> true;
+gate(Node) -> supervisorring_recovery:get({gate, Node}, unknown).
 
 %% Returns the position of a pinned child on the ring, or the node for which it waits.
 -spec pin(supervisorring:sup(), supervisorring:id()) -> <<_:160>> | node() | none.

@@ -125,7 +125,7 @@ owner(Sup, {Id, _, _, _, _, _}) -> supervisorring_ring:owner(Sup, Id);
 owner(_Sup, _NoSpec) -> undecided.
 
 is_ours(Node) ->
-    supervisorring_routing:has_gate(Node) =/= unknown.
+    supervisorring_routing:is_ours(Node).
 
 %% The owner starts the child, and answers when the members have it in their list. One that has just
 %% left the ring, is lost, or has not started the supervisor yet is not the owner.

@@ -51,7 +51,8 @@ class CallById : public Process {
     const Term& node = pid.node();
     const Term has_gate = shim_->kept_value(tuple(atom("gate"), node));
     if (node == context.node_name() || has_gate.is_atom("true")) enter(context, node);
-    else if (has_gate.is_atom("false")) call(context, pid, [](auto&) {});
+    else if (has_gate.is_atom("false") || has_gate.is_atom("legacy"))
+      call(context, pid, [](auto&) {});
     else again(context);
   }
 

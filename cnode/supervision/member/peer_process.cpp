@@ -116,10 +116,12 @@ void PeerProcess::handle_down(ProcessContext& context, const Term& monitor, cons
   }
 }
 
-// Tells the BEAM beside this program whether `node` has a gate, which callers there then use.
+// Tells the BEAM beside this program whether `node` has a gate, which callers there then use. A C
+// node has none either, but unlike a legacy member it knows the requests of this program.
 void PeerProcess::tell_gate(const Term& node) {
+  const PeerInfo& peer = parts_.peers.connected.at(node);
   parts_.settings.host->keep(tuple(atom("gate"), node),
-                             atom(parts_.peers.connected.at(node).is_beam() ? "true" : "false"));
+                             peer.hello ? Term::boolean(peer.is_beam()) : atom("legacy"));
 }
 
 void PeerProcess::tick(ProcessContext& context) {

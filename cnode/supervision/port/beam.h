@@ -11,7 +11,7 @@
 //   {ending, Sup}         gave_up or auto_shutdown: why the supervisor is ending its children
 //   {handler, Sup, Mod}   the children that Mod:get_all() named last
 //   drained               {Number, Drained, MovesASecond | none}: what this member said last
-//   {gate, Node}          whether that member has a gate for calls; callers read it
+//   {gate, Node}          whether that member has a gate for calls, or legacy; callers read it
 //   {owners, Sup}         the members by which callers look up owners, or all
 //   {sent, Tag}           the member that was asked for the change of the request Tag
 //   view                  the last view that was installed

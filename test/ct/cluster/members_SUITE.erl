@@ -8,7 +8,7 @@
 -import(dropin_kit, [supervisor/1, members/1, members/2, await_up/1, start_mixed/1,
                      await_one_of_each/2, pids/2, lines/2, define/2]).
 -import(ring_cluster, [in/2, program_pid/0]).
--import(eventually, [eventually/2, eventually/4]).
+-import(eventually, [eventually/2, eventually/3, eventually/4]).
 
 -define(MIXED, 'Elixir.MixedSup').
 
@@ -20,7 +20,7 @@ all() ->
      a_node_that_stops_takes_the_time_it_is_given, the_command_leave_takes_a_beam_out,
      a_beam_on_which_the_application_has_not_started_says_so,
      the_program_dies_while_its_member_leaves, the_program_dies_in_the_middle_of_a_leave,
-     peers_take_over_when_the_lease_ends].
+     peers_take_over_when_the_lease_ends, a_legacy_owner_gets_a_request_that_it_knows].
 
 members_share_children(_Config) ->
     [M1 | _] = Members = members(["share1", "share2", "share3"]),
@@ -64,6 +64,32 @@ members_share_children(_Config) ->
     catch in(M3, fun() -> erlang:halt(0) end),
     eventually(M1, fun() -> ring_view:up(N2) end, Nodes -- [maps:get(node, M3)], 10000),
     await_one_of_each(M1, [M1, M2]).
+
+%% For a supervisor without a handler, a member asks the owner directly. An OTP supervisor crashes
+%% on that request.
+a_legacy_owner_gets_a_request_that_it_knows(_Config) ->
+    #{node := Old} = Legacy = ring_cluster:start_legacy("owner1"),
+    [New] = members(["owner2"], #{join => [Old]}),
+    await_up([Legacy, New]),
+    [in(Member, fun() ->
+         define(plain, "init(_) -> {ok, {{one_for_one, 1, 5}, []}}. migrate(_, _, _) -> ok."),
+         {ok, Top} = 'Elixir.Supervisorring':start_link(plain, [], [{name, plain}]),
+         unlink(Top)
+     end) || Member <- [Legacy, New]],
+
+    in(New, fun() ->
+        OfLegacy = fun() -> [Id || Id <- ?MIXED:ids(), supervisorring:find(plain, Id) =:= Old] end,
+        eventually(fun() -> supervisorring_routing:has_gate(Old) end, false, 10000),
+        eventually(fun() -> OfLegacy() =/= [] end, 10000),
+        Supervisor = erpc:call(Old, erlang, whereis, [plain]),
+        ?assert(is_pid(Supervisor)),
+
+        %% The legacy library gives the same answer, since only a handler can list its children.
+        [Id | _] = OfLegacy(),
+        ?assertEqual({error, {cannot_match_handler, Id}},
+                     supervisorring:start_child(plain, ?MIXED:counter(Id))),
+        ?assertEqual(Supervisor, erpc:call(Old, erlang, whereis, [plain]))
+    end).
 
 %% 50 and 5 with DROPIN_KILLS=50.
 programs_killed_under_load(_Config) ->

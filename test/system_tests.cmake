@@ -98,7 +98,7 @@ endforeach()
 set_tests_properties(mixed_SUITE messages_SUITE PROPERTIES COST 500)
 set_property(TEST twin_SUITE APPEND PROPERTY FIXTURES_REQUIRED clients)
 set_property(TEST removal_SUITE rows_SUITE runbook_SUITE volume_SUITE tracing_SUITE
-  direct_exec_SUITE ensure_SUITE
+  direct_exec_SUITE ensure_SUITE handler_starts_SUITE
   APPEND PROPERTY FIXTURES_REQUIRED last_release)
 # `make uptime` also runs it with PostgreSQL.
 set_tests_properties(uptime_SUITE PROPERTIES ENVIRONMENT STORE=embedded)

@@ -112,10 +112,11 @@ start_child(Sup, Spec) ->
 
 start_at_owner(Sup, Spec) ->
     Owner = owner(Sup, Spec),
-    case runs_here(Sup) andalso supervisorring_supervisors:handlers(Sup) =:= []
-             andalso is_ours(Owner) of
-        true -> add_child(Sup, Owner, supervisorring_change:first_attempt(Spec));
-        false -> start_and_keep(Sup, Spec)
+    IsDirect = runs_here(Sup) andalso supervisorring_routing:is_ours(Owner),
+    case IsDirect andalso supervisorring_supervisors:handlers(Sup) of
+        false -> start_and_keep(Sup, Spec);
+        [] -> add_child(Sup, Owner, supervisorring_change:first_attempt(Spec));
+        [_ | _] -> supervisorring_detached:run(fun() -> start_for_handler(Sup, Owner, Spec) end)
     end.
 
 %% A pinned child is placed by the program.
@@ -124,29 +125,46 @@ owner(Sup, #{id := Id}) -> supervisorring_ring:owner(Sup, Id);
 owner(Sup, {Id, _, _, _, _, _}) -> supervisorring_ring:owner(Sup, Id);
 owner(_Sup, _NoSpec) -> undecided.
 
-is_ours(Node) ->
-    supervisorring_routing:is_ours(Node).
-
-%% The owner starts the child, and answers when the members have it in their list. One that has just
-%% left the ring, is lost, or has not started the supervisor yet is not the owner.
+%% The owner starts the child, and answers when the members have it in their list.
 add_child(Sup, Owner, Spec) ->
-    Timeout = case Owner =:= node() of true -> infinity; false -> ?CHANGE_TIMEOUT_MS end,
-    try supervisorring_step:call({Sup, Owner}, {add_child, Spec}, Timeout, []) of
-        {error, {no_program, left}} -> start_and_keep(Sup, Spec);
-        {error, noconnection} -> add_at_next_owner(Sup, Spec);
-        Answer -> Answer
-    catch
-        exit:{timeout, _} -> {error, child_server_timeout};
-        exit:{{nodedown, _Node}, _} -> add_at_next_owner(Sup, Spec);
-        exit:{shutdown, _} when Owner =/= node() -> add_at_next_owner(Sup, Spec);
-        exit:{noproc, _} when Owner =/= node() -> start_and_keep(Sup, Spec);
-        exit:{Reason, _} -> {error, Reason}
+    case ask_owner(Sup, Owner, {add_child, Spec}) of
+        {answer, Answer} -> Answer;
+        refused -> start_and_keep(Sup, Spec);
+        lost -> start_and_keep(Sup, supervisorring_change:next_attempt(Spec, 1))
     end.
 
-add_at_next_owner(Sup, Spec) ->
-    start_and_keep(Sup, supervisorring_change:next_attempt(Spec, 1)).
+%% A start on this member crosses its port anyway. An owner that is lost may have started the child.
+start_for_handler(Sup, Owner, Spec) when Owner =:= node() ->
+    start_and_keep(Sup, Spec);
+start_for_handler(Sup, Owner, Spec) ->
+    case ask_owner(Sup, Owner, {start_new_child, Spec}) of
+        {answer, Answer} ->
+            keep(Sup, Spec, Answer);
+        refused ->
+            start_and_keep(Sup, Spec);
+        lost ->
+            Args = [Sup, Spec],
+            request(start_child, Args, fun(Answer) ->
+                keep(Sup, Spec, supervisorring_change:again(start_child, Args, Answer))
+            end)
+    end.
 
-%% For a supervisor with a handler, and where the owner is not known here to be one of ours.
+%% One that has just left the ring, is lost, or has not started the supervisor yet is not the owner.
+ask_owner(Sup, Owner, Request) ->
+    Timeout = case Owner =:= node() of true -> infinity; false -> ?CHANGE_TIMEOUT_MS end,
+    try supervisorring_step:call({Sup, Owner}, Request, Timeout, []) of
+        {error, {no_program, left}} -> refused;
+        {error, noconnection} -> lost;
+        Answer -> {answer, Answer}
+    catch
+        exit:{timeout, _} -> {answer, {error, child_server_timeout}};
+        exit:{{nodedown, _Node}, _} -> lost;
+        exit:{shutdown, _} when Owner =/= node() -> lost;
+        exit:{noproc, _} when Owner =/= node() -> refused;
+        exit:{Reason, _} -> {answer, {error, Reason}}
+    end.
+
+%% The port program finds the owner, and repeats the request at the next one if that is lost.
 start_and_keep(Sup, Spec) ->
     in_two_steps(start_child, [Sup, Spec], fun(Started) -> keep(Sup, Spec, Started) end).
 

@@ -76,12 +76,15 @@ std::optional<Arrivals::Arrival> Arrivals::take_complete(LocalCopy& copy, const 
 std::optional<FetchRows> Arrivals::ask(std::int64_t id, Instant now) {
   if (!pull_ || asked_at()) return std::nullopt;
   request_ = id;
-  return pull_->ask(id, now);
+  return pull_->ask(id, growth_, now);
 }
 
 void Arrivals::received(Rows rows, Instant now) {
-  if (!pull_ || !asked_at() || rows.id != request_) return;
-  if (pull_->take(std::move(rows), now)) pull_.reset();
+  const std::optional<Instant> since = asked_at();
+  if (!pull_ || !since || rows.id != request_) return;
+
+  growth_.note(now - *since);
+  if (pull_->take(std::move(rows))) pull_.reset();
 }
 
 const Page* Arrivals::page() const {

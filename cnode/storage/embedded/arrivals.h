@@ -44,6 +44,7 @@ class Arrivals {
  private:
   std::list<Arrival> waiting_;
   std::optional<RowPull> pull_;  // It points into the first one.
+  PageGrowth growth_;
   std::int64_t request_ = 0;
 };
 

@@ -5,6 +5,18 @@
 
 namespace supervisorring::store {
 
+void PageGrowth::note(Duration round_trip) {
+  quickest_ = std::min(quickest_, round_trip);
+  ++answers_;
+}
+
+std::size_t PageGrowth::factor() const {
+  constexpr std::size_t kLeastAnswers = 8;
+  constexpr Duration kTimeOfPage = std::chrono::milliseconds(5);
+  const bool is_far = answers_ >= kLeastAnswers && quickest_ >= kFarPage && quickest_ <= kAwaitPage;
+  return is_far ? static_cast<std::size_t>(quickest_ / kTimeOfPage) : 1;
+}
+
 RowPull::RowPull(Branches& branches, const Limits& limits, const MissingRows& missing)
     : branches_(&branches), missing_(missing), patch_budget_(limits) {
   if (!missing.may_patch) begin_draft();
@@ -16,13 +28,8 @@ void RowPull::begin_draft() {
   next_.clear();
 }
 
-// The pages of a far source grow until they take about as long to handle as to travel.
-FetchRows RowPull::ask(std::int64_t id, Instant now) {
-  constexpr Duration kTimeOfPage = std::chrono::milliseconds(5);
-  const Duration round_trip = quickest_.value_or(Duration::zero());
-  const bool is_far = round_trip >= kFarPage && round_trip <= kAwaitPage;
-  RowsWanted wanted{next_, {}, is_far ? static_cast<std::size_t>(round_trip / kTimeOfPage) : 1};
-
+FetchRows RowPull::ask(std::int64_t id, const PageGrowth& growth, Instant now) {
+  RowsWanted wanted{next_, {}, growth.factor()};
   if (missing_.similar)
     own_ = branches_->read_intact(Branch::of(missing_.key, *missing_.similar), wanted);
   wanted.end = own_.next.value_or("");
@@ -42,9 +49,8 @@ bool RowPull::extend_patch(std::vector<SideRow> differing, const std::vector<Sid
   return true;
 }
 
-bool RowPull::take(Rows answer, Instant now) {
-  const Duration took = now - std::exchange(asked_at_, std::nullopt).value_or(now);
-  quickest_ = std::min(took, quickest_.value_or(took));
+bool RowPull::take(Rows answer) {
+  asked_at_.reset();
   if (answer.outcome == Rows::Outcome::damaged) {
     missing_.rows->apart = nullptr;
     return true;

@@ -16,15 +16,27 @@
 
 namespace supervisorring::store {
 
+// Sizes the pages of rows from one peer. Those of a far peer take about as long to handle as to
+// travel. A peer that is merely busy answers quickly now and then, so its pages stay small.
+class PageGrowth {
+ public:
+  void note(Duration round_trip);
+  std::size_t factor() const;
+
+ private:
+  Duration quickest_ = Duration::max();
+  std::size_t answers_ = 0;
+};
+
 class RowPull {
  public:
   RowPull(Branches&, const Limits&, const MissingRows&);
 
   // REQUIRES: no request is open.
-  FetchRows ask(std::int64_t id, Instant now);
+  FetchRows ask(std::int64_t id, const PageGrowth&, Instant now);
   // Returns true when it has ended. The missing rows then have their patch or their draft, or
   // neither if they are damaged at the source. REQUIRES: it answers the open request.
-  bool take(Rows, Instant now);
+  bool take(Rows);
   std::optional<Instant> asked_at() const { return asked_at_; }
 
  private:
@@ -42,7 +54,6 @@ class RowPull {
   std::string next_;
   RowsPage own_;  // in the range of the open request
   std::optional<Instant> asked_at_;
-  std::optional<Duration> quickest_;
 };
 
 }  // namespace supervisorring::store

@@ -127,6 +127,28 @@ TEST_F(ManyRows, AreFetchedFromAnotherMemberIfTheirSourceHangs) {
   EXPECT_EQ(get("d", "k"), get("a", "k"));
 }
 
+TEST_F(ManyRows, ComeInSmallPagesFromASourceThatWasBusyAtFirst) {
+  start("d");
+  set_round_trip("d", milliseconds(80));
+  connect("d", "a");
+  run_in_pages([&] { return nodes["d"].disk.side_rows().size() >= 2 * kPage; });
+
+  set_round_trip("d", Duration::zero());
+  run_in_pages([&] { return at("d").clock() == at("a").clock(); });
+  EXPECT_EQ(get("d", "k"), get("a", "k"));
+}
+
+TEST_F(ManyRows, ComeInLargePagesFromAFarSource) {
+  const Duration round_trip = milliseconds(80);
+  start("d");
+  set_round_trip("d", round_trip);
+  connect("d", "a");
+
+  // Small pages would take a hundred round trips.
+  ASSERT_TRUE(run_until([&] { return at("d").has_copied_from("a"); }, 25 * round_trip));
+  EXPECT_EQ(get("d", "k"), get("a", "k"));
+}
+
 TEST_F(ManyRows, AreGoneAtOnceAndErasedInPagesAlsoAfterAKill) {
   erase("a", "k");
   EXPECT_EQ(get("a", "k"), "");

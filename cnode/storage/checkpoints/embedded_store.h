@@ -1,6 +1,6 @@
 // EmbeddedStore: the Store on the records that all members keep (replica_driver.h).
 //
-// storage/checkpoints/versions.h says which of concurrent versions counts. This class tracks on
+// storage/checkpoints/versions.h says which of concurrent versions counts. holdings.h tracks on
 // which of them each instance here is based. Requests wait in read_queue.h, backup.h exports, and
 // importer.h imports.
 //
@@ -11,16 +11,14 @@
 //   - A damaged record is repaired or is an error. It never counts as absent.
 #pragma once
 
-#include <unordered_map>
 #include <unordered_set>
-#include <variant>
 
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/current_view.h"
 #include "cluster/member/settings.h"
-#include "otp/util/ordered_table.h"
 #include "storage/checkpoints/backup.h"
 #include "storage/checkpoints/epoch_bounds.h"
+#include "storage/checkpoints/holdings.h"
 #include "storage/checkpoints/importer.h"
 #include "storage/checkpoints/read_queue.h"
 #include "storage/checkpoints/replica_driver.h"
@@ -50,16 +48,24 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
 
   void follow(ProcessContext&, const Term& supervisor, std::uint64_t since) override;
   bool may_have(const ChildKey&) const override;
-  void begin(const ChildKey&, Role, bool shadow = false) override;
-  void end(const ChildKey&, Role) override;
+  void begin(const ChildKey& child, Role role, bool shadow = false) override {
+    holdings_.begin(child, role, shadow);
+  }
+  void end(const ChildKey& child, Role role) override { holdings_.end(child, role); }
   void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) override;
-  void absorb(const ChildKey&, const Term& lineage) override;
-  void discard(ProcessContext&, const ChildKey&, const Term& lineage) override;
+  void absorb(const ChildKey& child, const Term& lineage) override {
+    holdings_.absorb(child, lineage);
+  }
+  void discard(ProcessContext& context, const ChildKey& child, const Term& lineage) override {
+    holdings_.discard(context, child, lineage);
+  }
   Result<Term> diverged_state(const ChildKey&) override;
   void remove(ProcessContext&, const ChildKey&, Answer) override;
   void read(ProcessContext&, const ChildKey&, store::WithLazyRows, Answer) override;
   void due(ProcessContext&, store::DueTime, const store::DueRow&, std::size_t, DuePage) override;
-  std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
+  std::unique_ptr<SavedStates> states_of(const Term& supervisor) override {
+    return holdings_.states_of(supervisor);
+  }
 
   // A view has passed without this member.
   void fence(ProcessContext&);
@@ -70,45 +76,15 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   }
 
  private:
-  class OfSupervisor;
-  using Part = std::string;  // as in a store::Key
+  using Part = Holdings::Part;
+  using Child = Holdings::Child;
+  using Claimant = Holdings::Claimant;
+  using Holding = Holdings::Holding;
   using Run = ReadQueue::Run;
   using Barrier = ReadQueue::Barrier;
 
-  struct Child : ChildKey {
-    std::string name;
-    Child(const ChildKey& key) : ChildKey(key), name(stored_name(key)) {}
-  };
-  // Names an instance that has asked for an epoch, also after it has become the holder.
-  enum class Claimant : std::uint32_t { none };
-  // What the store knows of an instance on this member.
-  struct Holding {
-    struct Based {
-      Basis basis;
-      bool is_presumed = false;  // it is what was here when the instance began, which has not read
-    };
-    std::map<Part, Based> bases;
-    Epoch epoch = Epoch::none;  // the one that it has asked for
-    std::uint64_t writes = 0;
-    bool shadow = false;
-    bool is_current = false;  // its barrier has passed
-    Claimant claimant = Claimant::none;
-    std::vector<std::pair<Part, Commit>> unwritten;  // a candidate's states
-    // The diverged versions that are being merged into this instance.
-    std::vector<std::pair<Part, store::Dot>> merging;
-    std::weak_ptr<store::HeldRows> draft;  // of its long write
-
-    const Basis& basis(const Part&) const;
-    void merges(const Part&, const store::Version*);
-  };
-
   store::Replica& replica() const { return records_.replica(); }
-  bool is_unused() const;
-  store::Records records_of(const Child&) const;  // without tombstones
   Consistency consistency() const { return consistency_in(views_.view()); }
-  bool runs_here(const ChildKey&) const;
-  Holding& holding(const Child&, Role);
-  const Holding& holder(const Child&) const;
 
   void for_instance(ProcessContext&, const Child&, Role, std::optional<Duration>, Answer, Run);
   void stepped(ProcessContext& context) override { queue_.run_ready(context); }
@@ -124,7 +100,6 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
                       const StoreResult& restored, const Answer&);
   enum class Repaired : bool { no, yes };
   void read_rows(ProcessContext&, const Child&, Role, const store::RowQuery&, Repaired, Answer);
-  Role role_of(const Child&, Claimant) const;
   void claim_epoch_of(ProcessContext&, const Child&, Claimant, Answer);
   void claim_epoch_now(ProcessContext&, const Child&, Claimant, const Answer&);
   void save_value(ProcessContext&, const Child&, const Part&, Commit, Answer);
@@ -138,30 +113,19 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
              const Drafted* = nullptr);
   Result<store::Sequence> erase(ProcessContext&, const store::Records&, Epoch below);
 
-  void presume_bases(const Child&, Holding&);
-  void drop_presumed_record(const Child&, Holding&) const;
-  Term lineage_of(const Child&) const;
-  void inherit();
-  void inherit(const Child&);
-  void keep_lineage(const Child&);
-  void keep_writer();
   void changed(const store::Key&) override;
 
-  const MemberSettings& settings_;
   CurrentView& views_;
   const ChildTables& tables_;
   ChildHolders& child_holders_;
   ReplicaDriver& records_;
   EpochBounds epochs_;
   ReadQueue queue_;
+  Holdings holdings_;
   Backup backup_;
   Importer importer_;
-  std::unordered_map<std::string, Holding> holders_, candidates_;           // by name
-  std::unordered_map<Term, OrderedTable<Term, std::monostate>> contested_;  // ids, by supervisor
   std::vector<ProcessWork> again_;  // claims that did not succeed
   Epoch of_removed_ = Epoch::none;  // no child that was removed had a higher one
-  std::uint32_t claimants_ = 0;
-  bool keeps_writer_ = false;
 };
 
 // Returns the state of a loaded version as {State}, or [] if there is none.

@@ -35,21 +35,60 @@ make_chunks(Dir, Sources) ->
     try
         edoc:files(Sources, [{dir, Dir}, {doclet, edoc_doclet_chunks}, {layout, edoc_layout_chunks},
                              {preprocess, true}]),
-        [rewrite(chunk(Dir, Source)) || Source <- Sources]
+        [rewrite(chunk(Dir, Source), Source) || Source <- Sources]
     catch
         _:Reason -> io:format(standard_error, "supervisorring: no documentation: ~0tP~n", [Reason, 12])
     end.
 
 %% EDoc splits a signature at each argument, and readers take each piece for a whole one.
-rewrite(File) ->
+rewrite(File, Source) ->
     {ok, Chunk} = file:read_file(File),
     {docs_v1, Line, Language, Format, OfModule, Meta, Entries} = binary_to_term(Chunk),
-    Joined = [{Key, At, [signature(Pieces)], Doc, More} || {Key, At, Pieces, Doc, More} <- Entries],
+    Comments = erl_comment_scan:file(Source),
+    Joined = [{Key, At, [signature(Pieces)], with_markup(Key, At, Doc, Comments), More}
+              || {Key, At, Pieces, Doc, More} <- Entries, not is_local(Key, Doc)],
     Docs = case lists:prefix("Elixir.", filename:basename(File)) of
                true -> for_elixir(Line, OfModule, Meta, Joined);
-               false -> {docs_v1, Line, Language, Format, OfModule, Meta, Joined}
+               false -> {docs_v1, Line, Language, Format, with_summary(OfModule), Meta,
+                         [setelement(4, Entry, with_summary(element(4, Entry))) || Entry <- Joined]}
            end,
     ok = file:write_file(File, term_to_binary(Docs)).
+
+%% ExDoc takes the first paragraph as the summary, and EDoc often leaves that text without a tag.
+with_summary(#{<<"en">> := Html}) ->
+    IsInline = fun({Tag, _, _}) -> lists:member(Tag, [a, code, em]); (_Text) -> true end,
+    {First, Rest} = lists:splitwith(IsInline, Html),
+    #{<<"en">> => [{p, [], First} || First =/= []] ++ Rest};
+with_summary(NoneOrHidden) ->
+    NoneOrHidden.
+
+%% EDoc gives an empty entry to each local function that has a spec, and ExDoc would list it.
+is_local({Kind, _Name, _Arity}, Doc) -> Kind =:= function andalso Doc =:= #{}.
+
+%% EDoc flattens the comment after a callback or a type to plain text, so that comment is parsed
+%% again. The texts differ if the type comes from a header.
+with_markup({Kind, _, _}, At, #{<<"en">> := Flat} = Doc, Comments) when Kind =/= function ->
+    Next = lists:sublist([Each || Each <- Comments, element(1, Each) > erl_anno:line(At)], 1),
+    hd([#{<<"en">> => Html} || Comment <- Next, Html <- [parse(Comment)],
+                               letters(Html) =:= letters(Flat)] ++ [Doc]);
+with_markup(_Key, _At, Doc, _Comments) ->
+    Doc.
+
+parse({Line, _Column, _Indentation, Lines}) ->
+    Text = lists:append([string:trim(Each, leading, "%") ++ "\n" || Each <- Lines]),
+    try edoc_wiki:parse_xml(Text, Line) of
+        Nodes -> shell_docs:normalize(html(xmerl_lib:simplify_content(Nodes)))
+    catch
+        throw:_NoEDoc -> []
+    end.
+
+letters(Html) -> re:replace(plain(Html), "\\s+", "", [global, {return, binary}]).
+
+html(Nodes) ->
+    [case Node of
+         {Tag, _Attributes, Content} -> {Tag, [], html(Content)};
+         Text -> unicode:characters_to_binary(Text)
+     end || Node <- Nodes].
 
 %% A spec with several clauses has a signature for each.
 signature([Piece | Rest]) ->
@@ -75,12 +114,19 @@ doc(NoneOrHidden) ->
 
 markdown(Text) when is_binary(Text) -> re:replace(Text, "\\s+", " ", [global, unicode]);
 markdown({pre, _, Html}) ->
-    Lines = string:lexemes(plain(Html), "\n"),
-    ["\n\n", [["    ", string:trim(Line), "\n"] || Line <- Lines], "\n"];
+    Lines = string:split(string:trim(plain(Html), trailing), "\n", all),
+    Margin = lists:min([indentation(Line) || Line <- Lines, string:trim(Line) =/= <<>>]),
+    ["\n\n", [[string:trim(["    ", string:slice(Line, Margin)], trailing), "\n"]
+              || Line <- Lines], "\n"];
+markdown({ul, _, Html}) ->
+    ["\n\n", [["- ", string:trim(markdown(Item)), "\n"] || {li, _, Item} <- Html], "\n"];
+markdown({h3, _, Html}) -> ["\n\n## ", string:trim(markdown(Html)), "\n\n"];
 markdown({code, _, Html}) -> ["`", markdown(Html), "`"];
 markdown({p, _, Html}) -> ["\n\n", markdown(Html), "\n\n"];
 markdown({_Tag, _, Html}) -> markdown(Html);
 markdown(Html) -> lists:map(fun markdown/1, Html).
+
+indentation(Line) -> byte_size(Line) - byte_size(string:trim(Line, leading)).
 
 plain({_Tag, _, Html}) -> plain(Html);
 plain(Html) when is_list(Html) -> iolist_to_binary(lists:map(fun plain/1, Html));

@@ -1,8 +1,8 @@
-%% @doc Gives a test servers on demand of its own, without a ring. The application's calls reach
-%% them, and the test decides when saved messages arrive and when time passes.
+%% @doc Gives a test its own servers on demand, without a ring. Your application reaches them with
+%% its usual calls, and the test decides when saved messages arrive and when time passes.
 %%
-%% The sandbox serves the process that starts it, the processes that this one spawns, those that
-%% have it in `$callers', and those of `allow/2'. In Elixir, use `Supervisorring.Sandbox'.
+%% {@link 'Elixir.Supervisorring.Sandbox'} has the same functions, and its entries have their rules,
+%% options and errors. The examples use the module `counter' of the guide "Testing".
 -module(supervisorring_sandbox).
 
 -include("../supervisorring.hrl").
@@ -18,16 +18,19 @@
 %% This is the default of supervisorring_plain.
 -define(PASSIVATE_AFTER_MS, 300000).
 
-%% @doc Starts a sandbox that is not strict. See `start/2'.
+%% @doc Starts a sandbox that is not strict. See {@link 'Elixir.Supervisorring.Sandbox':start/1}.
+%% ```
+%% supervisorring_sandbox:start([{counters, counter}]).  % => ok
+%% '''
 -spec start(Supervisors :: [{supervisorring:sup(), module()}]) -> ok.
 start(Supervisors) -> start(Supervisors, []).
 
-%% @doc Starts an empty sandbox with these supervisors, each with the module of its servers. It ends
-%% with the calling process. Requests for any other supervisor still go to the ring.
-%%
-%% With `{strict, true}' it behaves as a ring does. It passivates idle servers by its own clock, and
-%% retries a message or timer whose handler crashes. From then on, the node also refuses requests
-%% for these supervisors from processes that belong to no running test.
+%% @doc Starts an empty sandbox for these supervisors, each with the module of its servers. See
+%% {@link 'Elixir.Supervisorring.Sandbox':start/2}.
+%% ```
+%% supervisorring_sandbox:start([{counters, counter}], [{strict, true}]),
+%% supervisorring:call(counters, home, get).  % => 0
+%% '''
 -spec start(Supervisors :: [{supervisorring:sup(), module()}], Options :: [{strict, boolean()}]) ->
           ok.
 start(Supervisors, Options) when is_list(Supervisors) ->
@@ -71,9 +74,12 @@ check({Sup, Module}) when is_atom(Sup), is_atom(Module) ->
 check(Other) ->
     refuse({bad_supervisor, Other}, <<"a pair of a name and a module">>).
 
-%% @doc Has the sandbox of `Test' also serve that process and its descendants, until the sandbox
-%% ends. `Test' can be any process that the sandbox serves. Raises if the sandbox of another running
-%% test serves the process.
+%% @doc Lets another process and its descendants use the sandbox of `Test'. See
+%% {@link 'Elixir.Supervisorring.Sandbox':allow/2}.
+%% ```
+%% supervisorring_sandbox:start([{counters, counter}], [{strict, true}]),
+%% supervisorring_sandbox:allow(self(), my_app_cache).  % => ok
+%% '''
 -spec allow(Test :: process(), Process :: process()) -> ok.
 allow(Test, Process) ->
     case supervisorring_test_scope:find(pid_of(Test)) of
@@ -129,7 +135,12 @@ check_not_a_server(Pid) ->
 refuse_server(Pid) ->
     refuse({bad_process, Pid}, <<"no server on demand; start the sandbox with its supervisor">>).
 
-%% @doc Ends the sandbox that the calling process has started, so that it can start another one.
+%% @doc Ends the sandbox that the calling process has started. See
+%% {@link 'Elixir.Supervisorring.Sandbox':stop/0}.
+%% ```
+%% supervisorring_sandbox:start([{counters, counter}], [{strict, true}]),
+%% supervisorring_sandbox:stop().  % => ok
+%% '''
 -spec stop() -> ok.
 stop() ->
     case supervisorring_test_scope:own() of
@@ -140,17 +151,25 @@ stop() ->
             supervisorring_sandbox_owner:stop(Scope)
     end.
 
-%% @doc Returns when the servers have handled all casts, saved messages and due timers, including
-%% those that their handlers have added. It does not wait for tasks.
-%%
-%% If a handler crashes, all else is still delivered, and the function then exits with
-%% `{Reason, {delivering, Message, {Sup, Id}}}'. That message or timer stays pending. A strict
-%% sandbox retries it as `advance/1' moves the clock, and exits so when it becomes a dead letter.
+%% @doc Returns when the servers have handled all casts, saved messages and due timers. See
+%% {@link 'Elixir.Supervisorring.Sandbox':settle/0}.
+%% ```
+%% supervisorring_sandbox:start([{counters, counter}], [{strict, true}]),
+%% supervisorring:call(counters, home, {add_in, 0}),
+%% supervisorring_sandbox:settle(),
+%% supervisorring:call(counters, home, get).  % => 1
+%% '''
 -spec settle() -> ok.
 settle() -> advance(0).
 
-%% @doc Moves the clock of all servers on. It stops at the time of each timer and of each postponed
-%% message, and does what `settle/0' does there.
+%% @doc Moves the clock of all servers forward, and fires their timers. See
+%% {@link 'Elixir.Supervisorring.Sandbox':advance/1}.
+%% ```
+%% supervisorring_sandbox:start([{counters, counter}], [{strict, true}]),
+%% supervisorring:call(counters, home, {add_in, 60000}),
+%% supervisorring_sandbox:advance(60000),
+%% supervisorring:call(counters, home, get).  % => 1
+%% '''
 -spec advance(Milliseconds :: non_neg_integer()) -> ok.
 advance(Milliseconds) when is_integer(Milliseconds), Milliseconds >= 0 ->
     case supervisorring_sandbox_dispatcher:run(Milliseconds, scope_of_test()) of

@@ -1,7 +1,26 @@
-%% @doc Compiles the C++ workers in `c_src/', and has a running member load them. Add it to
-%% `project/0' as `compilers: [:supervisorring | Mix.compilers()]'.
+%% @doc Compiles the C++ workers in `c_src/', and has a running member load them.
 %%
-%% Flags go beside that, as in `supervisorring: [cxxflags: ["-g"], ldflags: ["-lz"]]'.
+%% Add the compiler and its options to the list that `project/0' returns in `mix.exs':
+%% ```
+%% [
+%%   app: :my_app,
+%%   compilers: [:supervisorring | Mix.compilers()],
+%%   supervisorring: [cxxflags: ["-g"], ldflags: ["-lz"]]
+%% ]
+%% '''
+%% It builds the `.cpp', `.cc' and `.cxx' files below `c_src/' into `priv/workers/APP.so', with
+%% `-O2'. Exactly one of them has `SUPERVISORRING_WORKERS'. Each application of an umbrella, and
+%% each dependency, can have its own library.
+%%
+%% The options `cxxflags' and `ldflags' are empty by default. Each is a list, or one string as from
+%% `pkg-config'. They follow the flags of the variables `CPPFLAGS', `CXXFLAGS' and `LDFLAGS'. The
+%% variable `CXX' names the compiler.
+%%
+%% The build loads the library once, so `SUPERVISORRING_WORKERS' also runs on the build machine,
+%% unless the flags have `-fsanitize'. A library that does not compile or load fails the build, and
+%% leaves the last one in place.
+%%
+%% Have git ignore `/priv/workers/', and `/compile_commands.json', which is written for clangd.
 -module('Elixir.Mix.Tasks.Compile.Supervisorring').
 
 -export([run/1, clean/0, '__info__'/1]).
@@ -9,7 +28,12 @@
 %% In an umbrella, Mix runs it in each application.
 -recursive(true).
 
-%% @doc Compiles what has changed, or with `--force' everything.
+%% @doc Compiles what has changed, and reloads the workers of this node with
+%% `:supervisorring_reload.workers/0'. After a change of system headers, pass `--force' to compile
+%% everything.
+%%
+%% Returns `{:ok, []}', or `{:noop, []}' if nothing has changed. After a failure it prints the
+%% cause, and returns `{:error, []}'.
 -spec run(Arguments :: [binary()]) -> {ok | noop | error, Diagnostics :: []}.
 run(Arguments) ->
     %% `recompile' in an umbrella enables only the compilers that its root names.
@@ -21,7 +45,7 @@ run(Arguments) ->
         Status -> {reload(Status), []}
     end.
 
-%% @doc Deletes what `run/1' has written.
+%% @doc Deletes what `run/1' has written, and returns `:ok'. `mix clean' calls it.
 -spec clean() -> ok.
 clean() -> supervisorring_compiler:clean(project(false)).
 

@@ -4,11 +4,20 @@
 
 -export([workers/0]).
 
-%% @doc Restarts the port program if a library of workers has changed since its start. Saved states,
-%% timers and BEAM children stay, and C++ children restart from what they have saved.
+%% @doc Restarts the port program if a library of workers has changed since its start, and returns
+%% `ok'. Call it in the shell after a build. It affects only this node, and returns `noop' if
+%% nothing has changed or this node is no member.
+%% ```
+%% supervisorring_reload:workers().  % => noop
+%% '''
+%% The port program first writes its store to the disk, so saved states and timers stay, as do BEAM
+%% children. Calls to servers on demand wait meanwhile. Other C++ children restart from their
+%% checkpoints or their initial states, and their open calls exit. A cast that a C++ child has not
+%% handled yet is lost.
 %%
-%% It returns `noop' if nothing has changed, or this node is no member. After an error the old code
-%% goes on serving: the new code does not load, or the restart would lose saved states.
+%% After `{error, Why}', the old code goes on serving. That happens if the new code does not load. A
+%% reload is also refused with `store: :memory', while the disk fails, and if the libraries take
+%% more than half of `lease_ms' to load. Restart the node then.
 -spec workers() -> ok | noop | {error, Why :: binary()}.
 workers() ->
     case supervisorring_member:is_here() andalso has_changed() of

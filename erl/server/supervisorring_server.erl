@@ -1,8 +1,13 @@
-%% @doc The behaviour of a child on demand: a server that the first call activates, whose state is
-%% saved before each reply, and that is passivated when it is idle.
+%% @doc The behaviour of a server on demand: the first call activates it, its state is saved before
+%% each reply, and it is passivated when it is idle.
 %%
 %% Name the module as `on_demand' of a supervisor, and use `supervisorring:call/3,4' and `cast/3'.
-%% In Elixir, `use Supervisorring.Server'. The callbacks return what those of a `gen_server' do.
+%% Only `init/1' and `handle_call/3' are required, and the callbacks return what those of a
+%% `gen_server' do.
+%%
+%% {@link 'Elixir.Supervisorring.Server'} has the same callbacks and functions, and its entries have
+%% their rules, options and errors. Pass options as a property list or a map. Except for `now/0',
+%% the functions work only in a callback.
 -module(supervisorring_server).
 
 -include("../supervisorring.hrl").
@@ -83,80 +88,127 @@
                      version/0, upgrade/2, upgrade_row/3, terminate/2, code_change/3,
                      format_status/1]).
 
-%% @doc Sends the message to `handle_cast/2' of that server. It is saved with the state that the
-%% running handler returns, and then changes its target exactly once. Messages to one server keep
-%% their order. Exits with `{backlog_full, Text}' if too many messages wait for that server.
+%% @doc Sends a saved message to `handle_cast/2' of that server. See
+%% {@link 'Elixir.Supervisorring.Server':tell/3}.
+%% ```
+%% supervisorring_server:tell(shows, hamlet, {reserve, ada, 2}).  % => ok
+%% '''
 -spec tell(supervisorring:sup(), id(), Message :: term()) -> ok.
 tell(Sup, Id, Message) -> supervisorring_posts:tell(Sup, Id, Message, []).
 
-%% @doc Like `tell/3', and says how the message is retried if its handler crashes. It becomes a dead
-%% letter after `attempts', which is 10 by default and may be `infinity'. `backoff' is the pause in
-%% milliseconds, or a pair of the first pause and the one at which the doubling ends. `meta' is a
-%% map that is saved with the message, in place of that of the running request.
+%% @doc Like `tell/3', with the options `attempts', `backoff' and `meta'. See
+%% {@link 'Elixir.Supervisorring.Server':tell/4}.
+%% ```
+%% supervisorring_server:tell(payments, ada, {charge, 5000}, [{attempts, infinity}]).  % => ok
+%% '''
 -spec tell(supervisorring:sup(), id(), Message :: term(),
            supervisorring_posts:retry_options()) -> ok.
 tell(Sup, Id, Message, Options) -> supervisorring_posts:tell(Sup, Id, Message, Options).
 
-%% @doc Sets a timer that is saved with the state, in place of one of that name. Its message goes to
-%% `handle_info/2'. The options are `after' and `every' in milliseconds, and `at' in milliseconds
-%% since 1970 or as a `DateTime'. In `init/1' and `activate/2', a timer of that name and period
-%% keeps its time, and none is saved before the server has a saved state. It also takes the options
-%% of `tell/4'.
+%% @doc Sets a saved timer, whose message goes to `handle_info/2'. See
+%% {@link 'Elixir.Supervisorring.Server':schedule/3}.
+%% ```
+%% supervisorring_server:schedule(expiry, expire, [{'after', timer:minutes(15)}]).  % => ok
+%% '''
 -spec schedule(Name :: term(), Message :: term(), supervisorring_posts:options()) -> ok.
 schedule(Name, Message, Options) -> supervisorring_posts:schedule(Name, Message, Options).
 
-%% @doc Removes the timer of that name, if there is one. It does not fire even if it is due.
+%% @doc Removes the timer of that name. See {@link 'Elixir.Supervisorring.Server':cancel/1}.
+%% ```
+%% supervisorring_server:cancel(expiry).  % => ok
+%% '''
 -spec cancel(Name :: term()) -> ok.
 cancel(Name) -> supervisorring_posts:cancel(Name).
 
-%% @doc Has the saved message or timer whose handler runs come again after so many milliseconds,
-%% without counting an attempt. The handler's state is saved as usual. Raises in other callbacks.
+%% @doc Delivers the saved message or timer that is being handled again later. See
+%% {@link 'Elixir.Supervisorring.Server':postpone/1}.
+%% ```
+%% supervisorring_server:postpone(timer:seconds(30)).  % => ok
+%% '''
 -spec postpone(Ms :: non_neg_integer()) -> ok.
 postpone(Ms) -> supervisorring_posts:postpone(Ms).
 
-%% @doc Runs the function in the server once the state that the running callback returns is saved.
-%% Such functions run in their order and at most once. None runs if its callback or the write fails.
+%% @doc Runs the function once the state that the callback returns is saved. See
+%% {@link 'Elixir.Supervisorring.Server':after_save/1}.
+%% ```
+%% supervisorring_server:after_save(fun() -> logger:info("the booking is saved") end).  % => ok
+%% '''
 -spec after_save(Function :: fun(() -> term())) -> ok.
 after_save(Function) -> supervisorring_context:after_save(Function).
 
-%% @doc Puts a row beside the state, in place of one with that key. It is saved with the state that
-%% the running callback returns, and not at all if that fails. A row may have 1 MiB, and all rows of
-%% a server 48 MiB. Beyond that, the request fails with `{not_saved, Text}'.
+%% @doc Adds or replaces a row. See {@link 'Elixir.Supervisorring.Server':put_row/3}.
+%% ```
+%% supervisorring_server:put_row(sales, 1, #{buyer => ada, seats => 2}).  % => ok
+%% '''
 -spec put_row(Collection :: atom(), row_key(), Value :: term()) -> ok.
 put_row(Collection, Key, Value) -> supervisorring_rows:put(Collection, Key, Value).
 
-%% @doc Returns the value of that row, or `undefined'. A callback sees its own changes.
+%% @doc Returns the value of the row, or `undefined' if there is none. See
+%% {@link 'Elixir.Supervisorring.Server':get_row/2}.
+%% ```
+%% supervisorring_server:get_row(sales, 1).  % => undefined
+%% '''
 -spec get_row(Collection :: atom(), row_key()) -> Value :: term().
 get_row(Collection, Key) -> supervisorring_rows:get(Collection, Key, undefined).
 
-%% @doc Returns the value of that row, or the default.
+%% @doc Returns the value of the row, or the default. See
+%% {@link 'Elixir.Supervisorring.Server':get_row/3}.
+%% ```
+%% supervisorring_server:get_row(visits, <<"ada">>, 0).  % => 0
+%% '''
 -spec get_row(Collection :: atom(), row_key(), Default :: term()) -> Value :: term().
 get_row(Collection, Key, Default) -> supervisorring_rows:get(Collection, Key, Default).
 
-%% @doc Deletes that row, if there is one. It is saved as `put_row/3' is.
+%% @doc Deletes the row, if there is one. See {@link 'Elixir.Supervisorring.Server':delete_row/2}.
+%% ```
+%% supervisorring_server:delete_row(sales, 1).  % => ok
+%% '''
 -spec delete_row(Collection :: atom(), row_key()) -> ok.
 delete_row(Collection, Key) -> supervisorring_rows:delete(Collection, Key).
 
-%% @doc Deletes all rows of the collection, and returns their number.
+%% @doc Deletes all rows of the collection, and returns their number. See
+%% {@link 'Elixir.Supervisorring.Server':delete_rows/1}.
+%% ```
+%% supervisorring_server:put_row(sales, 1, ada),
+%% supervisorring_server:delete_rows(sales).  % => 1
+%% '''
 -spec delete_rows(Collection :: atom()) -> Deleted :: non_neg_integer().
 delete_rows(Collection) -> supervisorring_rows:delete_range(Collection, []).
 
-%% @doc Deletes the rows that `rows/2' returns for these options, and returns their number.
+%% @doc Deletes a range of rows, and returns their number. See
+%% {@link 'Elixir.Supervisorring.Server':delete_rows/2}.
+%% ```
+%% [supervisorring_server:put_row(sales, Number, ada) || Number <- [1, 2, 3]],
+%% supervisorring_server:delete_rows(sales, [{before, 3}]).  % => 2
+%% '''
 -spec delete_rows(Collection :: atom(), supervisorring_rows:options()) ->
           Deleted :: non_neg_integer().
 delete_rows(Collection, Options) -> supervisorring_rows:delete_range(Collection, Options).
 
-%% @doc Returns all rows of the collection, in the order of their keys.
+%% @doc Returns all rows of the collection, in the order of their keys. See
+%% {@link 'Elixir.Supervisorring.Server':rows/1}.
+%% ```
+%% supervisorring_server:put_row(sales, 1, ada),
+%% supervisorring_server:rows(sales).  % => [{1, ada}]
+%% '''
 -spec rows(Collection :: atom()) -> [{row_key(), Value :: term()}].
 rows(Collection) -> supervisorring_rows:range(Collection, []).
 
-%% @doc Returns rows in the order of their keys. The options `after' and `before' are keys, which
-%% bound the range and are not part of it. `first' or `last' takes so many rows of that range.
+%% @doc Returns a range of rows, in the order of their keys. See
+%% {@link 'Elixir.Supervisorring.Server':rows/2}.
+%% ```
+%% [supervisorring_server:put_row(sales, Number, ada) || Number <- [1, 2, 3]],
+%% supervisorring_server:rows(sales, [{'after', 1}, {first, 1}]).  % => [{2, ada}]
+%% '''
 -spec rows(Collection :: atom(), supervisorring_rows:options()) -> [{row_key(), Value :: term()}].
 rows(Collection, Options) -> supervisorring_rows:range(Collection, Options).
 
-%% @doc Returns the time by which timers go, in milliseconds since 1970. That is the ring's time, or
-%% the clock that a test moves. It also works outside of callbacks.
+%% @doc Returns the time by which timers go, in Unix milliseconds. See
+%% {@link 'Elixir.Supervisorring.Server':now/0}.
+%% ```
+%% ExpiresAt = supervisorring_server:now() + timer:hours(8),
+%% supervisorring_server:schedule(expiry, expire, [{at, ExpiresAt}]).  % => ok
+%% '''
 -spec now() -> Ms :: integer().
 now() -> supervisorring_test_scope:now_ms().
 

@@ -11,29 +11,69 @@
 //     };
 //     SR_HANDLERS(Counter, add);
 //
-// A handler is a public member function that SR_HANDLERS lists. `add` handles {:add, 5}, whether it
-// is a call, a cast or a plain message; a handler without parameters handles the atom of its name.
-// Trailing parameters that are a std::optional or SR_KEYWORDS may be left out. The result is the
-// reply to a call, and void is :ok. A handler that returns a Task is a coroutine (awaitables.h).
-// One whose first parameter is a Stream answers with many values (stream.h). A const handler must
-// not change the state through a mutable member or a pointer, since nothing is saved after it.
-// One that returns an Expected (expected.h) answers {:ok, value} or {:error, reason}.
+// An object handles one request at a time, so it needs no locks. Other threads must not touch it.
+// guides/cpp/actors.md has more examples.
 //
-// A call that matches no handler is answered with {:error, {:bad_request, text}}. Other messages of
-// that kind are logged. Either way, the worker goes on. An exception terminates it.
+// **Handlers.** A handler is a public member function that SR_HANDLERS lists. `add` handles
+// {:add, 5}, whether it is a call, a cast or a plain message. A handler without parameters handles
+// the atom of its name. A request may leave out trailing parameters that are a std::optional or
+// SR_KEYWORDS. codec.h lists the types.
 //
-// The class may also have these public functions. Another signature is a compile error.
-//   - `void setup(Argument)` or `Task<> setup(Argument)`, with or without the parameter, runs first
-//     in each instance. The start lasts until it has finished, and fails if it throws. A saved
-//     state replaces `state` when it returns or is first suspended.
-//   - `State upgrade(std::int64_t version, const Term& old)` converts a state of an older version.
-//     Without it, fields that have been added keep their defaults.
+// - The result is the reply to a call, and void is :ok.
+// - A handler that returns an Expected (expected.h) answers {:ok, value} or {:error, reason}.
+// - A handler that returns a Task is a coroutine (awaitables.h).
+// - A handler whose first parameter is a Stream answers with many values (stream.h).
 //
-// Any other member with the name of a hook or callback may be a helper, so it compiles, and the
-// log says once that it is not called. A class with such an `upgrade` refuses older states. The
-// private hooks of a final class cannot be seen, so the log says which ones it seems to lack.
+// **Errors.** A call that matches no handler is answered with {:error, {:bad_request, text}}, which
+// names the argument and the field. Other messages of that kind are logged. Either way, the worker
+// goes on. In a server on demand, an exception fails only its request, and a new object goes on
+// from the last good state. Any other worker terminates, and its supervisor restarts it.
 //
-// A saved state that the class could not save again without a loss is refused (stored_form.h).
+// **Hooks.** The class may have the public functions `setup` and `upgrade`. A server on demand can
+// also derive from Activated and UpgradesRows.
+//
+//     struct Level { double celsius = 0; };
+//     SR_STATE(Level, 2, celsius);
+//
+//     struct Sensor : Actor<Sensor, Level> {
+//       void setup(std::string id) { device = "/dev/" + id; }
+//       Level upgrade(std::int64_t /*version*/, const Term& old) {
+//         return {(from_term<double>(old.at("fahrenheit")).value() - 32) / 1.8};
+//       }
+//       double read() const { return state.celsius; }
+//       std::string device;
+//     };
+//     SR_HANDLERS(Sensor, read);
+//
+// `State upgrade(std::int64_t version, const Term& old)` converts a state of an older version, and
+// returns the new state. Without it, an older state loads if the types of its fields match, and
+// added fields keep their defaults. So define it whenever a field changes its meaning.
+//
+// `void setup(Argument)` or `Task<> setup(Argument)` runs first in each object. The optional
+// parameter gets the argument of the child spec, or the id of a server on demand. The start lasts
+// until `setup` has finished, and fails if it throws. A saved state replaces `state` when `setup`
+// returns or is first suspended.
+//
+// **Slow starts.** In a handoff, the old instance serves until the new one has finished `setup`. If
+// the old instance changes the state after a suspended `setup` has seen it, or if the start has
+// used rows, the old instance is paused and a new object runs `setup` again while calls wait. Calls
+// also wait during `activate`, after a `co_await save_checkpoint()` in `setup`, and during the
+// whole start in these cases:
+//
+// - The supervisor has `handoff: :stop_first`, or the server owes deferred replies.
+// - The old instance is a BEAM process with a saved state.
+// - Either node is a BEAM member, the worker has a saved state, and its module or its supervisor
+//   may define `migrate`. A module with `use Supervisorring` always does.
+//
+// A handoff has no timeout for a start. It gives up only if the members change when calls have been
+// waiting for that start for `migrate_timeout`.
+//
+// **Hooks that are not called.** A public `setup` or `upgrade` with another signature is a compile
+// error. Any other member with the name of a hook or callback may be a helper, so it compiles, and
+// the log says once that it is not called. That applies to a private hook, and to a callback such
+// as `terminate` with the wrong signature. A class with such an `upgrade` refuses older states. The
+// private hooks of a final class cannot be detected, so it loads older states as they are, and the
+// log says which hooks it seems to lack.
 #pragma once
 
 #include <atomic>
@@ -51,6 +91,7 @@
 
 namespace supervisorring {
 
+// The state of an Actor that saves nothing. Such a class leaves a stored state as it is.
 struct NoState {};
 
 namespace detail {
@@ -124,15 +165,25 @@ class Actor : public ActorBase {
   }
 
  protected:
-  // The reply of this handler leaves when the store has the state as it is after the handler.
+  // Saves the state when the running handler has finished, and holds its reply until the store has
+  // it. If the write fails, the call exits with {:no_checkpoint, why}. A server on demand saves
+  // each change without this.
   void checkpoint() { wants_checkpoint_ = true; }
 
-  // Converts a saved state, such as the one that conflict() receives. Throws Exit if it cannot.
+  // Converts a saved state, such as the one that conflict() receives. Throws Exit with the reason
+  // {bad_state, Text} if it cannot.
   State state_from(const Term& saved) {
     detail::StoredForm unused;
     return decode_saved(saved, unused);
   }
 
+  // What moves with the worker, and what a checkpoint saves. Declare its type with SR_STATE or
+  // SR_STRUCT_STATE (described.h). A saved state that the class could not save again without a loss
+  // is refused (stored_form.h).
+  //
+  // A server on demand encodes it after each handler, to see whether it has changed. It skips that
+  // after a const handler, which therefore must not write through a mutable member or a pointer.
+  // It never skips it if the class overrides save_state() or a `handle_` callback.
   [[no_unique_address]] State state{};
 
  private:

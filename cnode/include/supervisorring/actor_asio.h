@@ -1,8 +1,11 @@
 // What a handler of an Actor can co_await on other threads: work on a pool, and Asio coroutines.
 //
 // The worker handles nothing else meanwhile, so that code may use the handler's variables and the
-// worker's members. An exception there is thrown again in the handler. If the worker terminates,
-// the code is asked to stop, and the worker's destruction waits for it.
+// worker's members. It must not use process() or the functions of durable.h. An exception there is
+// thrown again in the handler. If the worker terminates, the code is asked to stop, and the
+// worker's destruction waits for it.
+//
+// This header needs an installed Boost 1.78 or later.
 #pragma once
 
 #include <algorithm>
@@ -135,7 +138,22 @@ void spawn_cancellable(boost::asio::awaitable<R> work, const std::shared_ptr<Job
 
 }  // namespace detail
 
-// Runs `function` on a pool with a thread for each core. It may take a std::stop_token.
+// Runs `function` on a pool with a thread for each core, and returns its result. A worker that
+// terminates waits for it, so a long function should take a std::stop_token and check it.
+//
+// Capture by reference, since g++ 12 miscompiles a lambda that captures an object by value inside a
+// co_await expression.
+//
+//     #include <supervisorring/actor_asio.h>
+//     using namespace supervisorring;
+//
+//     Task<double> harmonic_sum(int terms) {
+//       co_return co_await offload([&](std::stop_token stop) {
+//         double sum = 0;
+//         for (int i = 1; i <= terms && !stop.stop_requested(); ++i) sum += 1.0 / i;
+//         return sum;
+//       });
+//     }
 template <class Function>
 auto offload(Function function) {
   using R = decltype(detail::invoke_with(function, {}));
@@ -158,7 +176,19 @@ inline boost::asio::thread_pool::executor_type asio_executor() {
   return detail::socket_pool().get_executor();
 }
 
-// Runs an Asio coroutine on asio_executor(). Termination is a terminal cancellation for it.
+// Runs an Asio coroutine on asio_executor(), and returns its result. If the worker terminates, the
+// coroutine gets a terminal cancellation.
+//
+//     #include <boost/asio/ip/tcp.hpp>
+//     #include <supervisorring/actor_asio.h>
+//     using namespace supervisorring;
+//     using boost::asio::ip::tcp;
+//
+//     boost::asio::awaitable<void> connect_to(tcp::endpoint peer) {
+//       tcp::socket socket(asio_executor());
+//       co_await socket.async_connect(peer, boost::asio::use_awaitable);
+//     }
+//     Task<> probe(tcp::endpoint peer) { co_await on_asio(connect_to(peer)); }
 template <class R>
 auto on_asio(boost::asio::awaitable<R> coroutine) {
   auto start = [coroutine = std::move(coroutine)](std::shared_ptr<detail::Job<R>> job) mutable {

@@ -28,6 +28,12 @@ void fail_if_transferred(std::string_view why);
 // A further base for the class of a server on demand. activate() runs in each new object, when it
 // has its saved state and before its first message. A change that it makes is saved before any
 // reply.
+//
+//     struct Visits : Actor<Visits, Count>, Activated {
+//       void activate() override { ++state.value; }
+//       std::int64_t get() const { return state.value; }
+//     };
+//     SR_HANDLERS(Visits, get);
 class __attribute__((visibility("default"))) Activated {
  public:
   virtual ~Activated() = default;
@@ -35,7 +41,15 @@ class __attribute__((visibility("default"))) Activated {
 };
 
 // A further base for the class of a server that has rows (durable.h). upgrade_row() runs at each
-// read of a row that an older version of the state has put, and its result is not saved.
+// read of a row that an older version of the state has put, and returns the row's new value. That
+// value is not saved. To test it, give a TestWorker such rows in AsServer::rows.
+//
+//     struct Notes : Actor<Notes, Level>, UpgradesRows {
+//       Term upgrade_row(std::int64_t, std::string_view, const Term& old) override {
+//         return tuple(atom("text"), old);
+//       }
+//     };
+//     SR_HANDLERS(Notes);
 class __attribute__((visibility("default"))) UpgradesRows {
  public:
   virtual ~UpgradesRows() = default;
@@ -53,7 +67,7 @@ class ActorBase : public GenServer {
   void after_checkpoint(Continuation then);
 
  protected:
-  // Runs a handler that is a coroutine. An exception that leaves it terminates the worker.
+  // Runs a handler that is a coroutine. An exception that leaves it counts as in any other handler.
   void run(Task<> handler);
   // As Reply::after_checkpoint(), for a call that was not answered at once, or for no call.
   void reply_after_checkpoint(const std::optional<From>& from, Term value);

@@ -1,7 +1,18 @@
 // What a handler of an Actor can co_await. actor_asio.h adds thread pools and sockets.
 //
+// While a handler is suspended, other messages and a handoff wait for it. A handler must therefore
+// not call its own worker. Await these functions only in a handler or in setup(), since they throw
+// std::logic_error anywhere else.
+//
 // Arguments and results are converted as codec.h describes. A request that fails, or whose result
-// is not an `R`, throws RequestFailed.
+// is not an `R`, throws RequestFailed. Calls time out after 5 s, unless within() sets another time.
+//
+//     Task<int> stock_or_zero(std::string item) {
+//       try {
+//         co_return co_await call_child<int>("Elixir.Stock", item, "available")
+//             .within(std::chrono::seconds(1));
+//       } catch (const RequestFailed&) { co_return 0; }
+//     }
 #pragma once
 
 #include <stdexcept>
@@ -11,12 +22,14 @@
 
 namespace supervisorring {
 
+// Thrown by a request of an Actor or a Client that has failed.
 class RequestFailed : public std::runtime_error {
  public:
   explicit RequestFailed(Term reason)
       : std::runtime_error("a request failed: " + to_text(reason, kShown)),
         reason_(std::move(reason)) {}
-  // As Answer::value, or {bad_reply, Text}.
+  // Returns the reason, such as timeout, noproc, noconnection or the exit reason of the other side.
+  // It is {bad_reply, Text} if the reply does not have the expected type.
   const Term& reason() const { return reason_; }
 
  private:
@@ -47,7 +60,7 @@ class [[nodiscard]] Pending {
   using Start = std::function<void(ActorBase&, Duration, GenServer::Continuation)>;
   explicit Pending(Start start) : start_(std::move(start)) {}
 
-  // Replaces kCallTimeout, for a call.
+  // Replaces the timeout of a call, which is kCallTimeout by default.
   Pending within(detail::AnyDuration timeout) && {
     timeout_ = detail::saturated(timeout);
     return std::move(*this);
@@ -78,8 +91,11 @@ Term request_of(std::string_view name, const Arguments&... arguments) {
 
 }  // namespace detail
 
-// GenServer.call(To, {Name, Arguments...}), or of the atom Name alone. `to` is a pid, a registered
-// name, {Name, Node} or global(Name).
+// Calls a process as GenServer.call/3 does, and returns its reply. The request is
+// {Name, Arguments...}, or the atom Name alone. `to` is a pid, a registered name, {Name, Node} or
+// global(Name).
+//
+//     Task<int> next_number() { co_return co_await call<int>(atom("numbers"), "add", 1); }
 template <class R = Term, class... Arguments>
 Pending<R> call(const Term& to, std::string_view name, const Arguments&... arguments) {
   return Pending<R>([to, request = detail::request_of(name, arguments...)](
@@ -88,7 +104,9 @@ Pending<R> call(const Term& to, std::string_view name, const Arguments&... argum
   });
 }
 
-// The same for a child of a supervisor, wherever it runs.
+// As call(), for the child `id` of a supervisor, wherever it runs. It waits for a child that is
+// starting or moving, and also reaches a supervisor that this node does not run. With a ChildRef
+// (child_ref.h), the compiler checks the call.
 template <class R = Term, class Id, class... Arguments>
 Pending<R> call_child(std::string_view supervisor, const Id& id, std::string_view name,
                       const Arguments&... arguments) {
@@ -99,9 +117,15 @@ Pending<R> call_child(std::string_view supervisor, const Id& id, std::string_vie
   });
 }
 
+// As the node of call_function(), this stands for one of the BEAM members that are up.
 inline Atom any_beam() { return Atom(GenServer::kAnyBeam); }
 
-// :erpc.call(Node, Module, Function, Arguments). The node may be any_beam().
+// Calls an Erlang or Elixir function on `node` as :erpc.call/4 does, and returns its result. The
+// reason of a failure is {exception, Reason, Stack}, {exit, Reason}, {throw, Value} or {erpc, Why}.
+//
+//     Task<std::string> shout(std::string text) {
+//       co_return co_await call_function<std::string>(any_beam(), "Elixir.String", "upcase", text);
+//     }
 template <class R = Term, class... Arguments>
 Pending<R> call_function(const Atom& node, std::string_view module, std::string_view function,
                          const Arguments&... arguments) {
@@ -112,20 +136,26 @@ Pending<R> call_function(const Atom& node, std::string_view module, std::string_
   });
 }
 
-// What a child can join(): a :pg group, a topic of Phoenix.PubSub, or a :global name.
+// Names a group of :pg, for join().
 template <class Group>
 Term pg_group(const Group& group, std::string_view scope = "pg") {
   return tuple(atom("pg"), atom(scope), as_term(group));
 }
+// Names a topic of Phoenix.PubSub, for join().
 inline Term topic(std::string_view pubsub, std::string_view name) {
   return tuple(atom("pubsub"), atom(pubsub), binary(name));
 }
+// Names a :global name, for join() or call().
 template <class Name>
 Term global(const Name& name) {
   return tuple(atom("global"), as_term(name));
 }
 
-// As GenServer::Process::join(). It belongs in setup().
+// Joins a group, subscribes to a topic or registers a global name, until process().leave() or the
+// end of this instance. Call it in setup(), so that no message is missed in a handoff. The reason
+// of a failure is {already_started, Pid}, {not_running, ScopeOrName} or no_beam.
+//
+//     Task<> subscribe() { co_await join(topic("Elixir.MyApp.PubSub", "prices")); }
 inline Pending<void> join(Term membership) {
   return Pending<void>([membership = std::move(membership)](ActorBase& actor, Duration,
                                                             GenServer::Continuation then) {
@@ -133,13 +163,17 @@ inline Pending<void> join(Term membership) {
   });
 }
 
+// Resumes after `time`. It blocks no thread, but the worker handles no other message meanwhile.
+//
+//     Task<> pause_briefly() { co_await delay(std::chrono::milliseconds(50)); }
 inline Pending<void> delay(detail::AnyDuration time) {
   return Pending<void>([time](ActorBase& actor, Duration, GenServer::Continuation then) {
     actor.after_delay(time, std::move(then));
   });
 }
 
-// Saves the state as it is now, and resumes when the store has it.
+// Saves the state as it is now, and resumes when the store has it. If the write fails, it throws
+// RequestFailed with the reason {no_checkpoint, Why}.
 inline Pending<void> save_checkpoint() {
   return Pending<void>([](ActorBase& actor, Duration, GenServer::Continuation then) {
     actor.after_checkpoint(std::move(then));

@@ -1,5 +1,12 @@
 // ChildRef: a handle by which one Actor calls another. The compiler checks the handler, the
 // arguments and the result. client.h has the same for a program that is no member.
+//
+//     Task<std::int64_t> add_five(std::string id) {
+//       const ChildRef<Counter> counter("Elixir.Counters", id);
+//       co_return co_await counter.call<&Counter::add>(5);
+//     }
+//
+// A handle has only the supervisor's name and the id, so it stays valid when the child moves.
 #pragma once
 
 #include <string_view>
@@ -82,7 +89,8 @@ class ChildRef {
   ChildRef(std::string_view supervisor, const Id& id)
       : supervisor_(atom(supervisor)), id_(as_term(id)) {}
 
-  // As call_child(), for example `co_await counter.call<&Counter::add>(5)`.
+  // Calls the handler as call_child() in awaitables.h does, and returns its result. Throws
+  // RequestFailed, with the reason {bad_request, Text} if the child has refused the request.
   template <auto Handler, class... Arguments>
   requires detail::Handles<Class, Handler, Arguments...>
   auto call(const Arguments&... arguments) const {

@@ -1,8 +1,19 @@
-// Client: calls the servers of a cluster from any C++ program. See guides/reference-cpp.md.
+// Client: calls the servers of a cluster from any C++ program.
+//
+//     #include <supervisorring/client.h>
+//     using namespace supervisorring;
+//
+//     int main() {
+//       Client client({.members = {"a@10.0.0.4", "b@10.0.0.5"}});
+//       return client.server("Elixir.Counters", "page-17").call<int>("add", 5).get();
+//     }
 //
 // A client is no member: it hosts nothing, stores nothing, has no vote and listens on no port. It
-// has one thread, which connects to the members as requests need them. Every function may be called
-// from any thread, and sends its request at once. Link with supervisorring::cnode.
+// has one thread, which connects to the members as requests need them, so share one client among
+// your threads. Every function may be called from any thread, and sends its request at once.
+// Requests that are open together have no order among each other.
+//
+// Link with supervisorring::cnode. guides/cpp/client.md has more examples.
 #pragma once
 
 #include <chrono>
@@ -22,7 +33,7 @@ namespace supervisorring {
 
 struct ClientOptions {
   // Members as name@host, or as dns:name@host for those at all addresses of that host. One that
-  // runs the supervisor has to be up.
+  // runs the supervisor has to be up, and the client must be able to reach every member that does.
   std::vector<std::string> members;
   // The client's own name@host, which no other node may have. By default a free one is chosen.
   std::string name = {};
@@ -34,7 +45,8 @@ struct ClientOptions {
   std::chrono::seconds tick_time{60};
 };
 
-// The options of Supervisorring.call/4. All but `timeout` are only for servers on demand.
+// The options of Supervisorring.call/4. All but `timeout` are only for servers on demand. A call to
+// any other child fails with `not_on_demand` if it has `consistent` or an `idempotency_key`.
 struct RequestOptions {
   std::chrono::milliseconds timeout{5000};
   // The store confirms the reply, even if the call changes nothing.
@@ -67,16 +79,28 @@ class ServerRef {
  public:
   explicit ServerRef(detail::ClientTarget target) : target_(std::move(target)) {}
 
-  // Returns a handle whose requests have these options.
+  // Returns a handle whose requests have these options. Those throw std::invalid_argument if an
+  // option is out of range.
+  //
+  //     void add_once(const ServerRef<>& counter) {
+  //       counter.with({.idempotency_key = binary("order-1")}).call("add", 1).get();
+  //       counter.with({.consistent = true}).call("get").get();
+  //     }
   [[nodiscard]] ServerRef with(RequestOptions options) const {
     ServerRef other = *this;
     other.target_.options = std::move(options);
     return other;
   }
 
-  // A call to a server on demand is repeated until its timeout, and counts once. Any other child
-  // gets it at most once. The forms are call<&Counter::add>(5), call<int>("add", 5) and
-  // call<int>(term).
+  // Sends a call, and returns the Response (response.h) that gets its reply or its failure. A call
+  // to a server on demand is retried until its timeout, and counts once. Any other child gets it at
+  // most once. The compiler checks only the first of these forms.
+  //
+  //     void add_thrice(const ServerRef<Counter>& counter) {
+  //       counter.call<&Counter::add>(5).get();
+  //       counter.call<int>("add", 5).get();
+  //       counter.call<int>(tuple(atom("add"), integer(5))).get();
+  //     }
   template <auto Handler, class... Arguments>
   requires detail::Handles<Class, Handler, Arguments...>
   auto call(const Arguments&... arguments) const {
@@ -91,8 +115,10 @@ class ServerRef {
     return Response<R>(target_.send(detail::ClientVerb::call, request));
   }
 
-  // A cast is delivered at most once. The response says that the server's member has queued it, so
-  // wait for that to keep the order.
+  // Sends a cast in one of the forms of call(). It is delivered at most once. The response says
+  // that the server's member has queued it, so wait for that to keep the order.
+  //
+  //     void add_later(const ServerRef<Counter>& counter) { counter.cast<&Counter::add>(1).get(); }
   template <auto Handler, class... Arguments>
   requires detail::Handles<Class, Handler, Arguments...>
   auto cast(const Arguments&... arguments) const {
@@ -172,18 +198,24 @@ class Client {
  public:
   // Throws std::invalid_argument for a bad option or a missing cookie. It waits for no member.
   explicit Client(const ClientOptions& options);
-  // Open and later requests fail with `closed`. It must not run on the client's own thread.
+  // Fails open and later requests with `closed`. It must not run on the client's own thread.
   ~Client();
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
-  // `supervisor` is its name in Erlang, such as "Elixir.Counters".
+  // Returns a handle of the server `id`, and sends nothing. `supervisor` is its name in Erlang,
+  // such as "Elixir.Counters".
   template <class Class = void, class Id>
   ServerRef<Class> server(std::string_view supervisor, const Id& id) const {
     return ServerRef<Class>({node_, atom(supervisor), as_term(id)});
   }
 
   // Lists the ids that have a saved state, in Erlang's order of terms.
+  //
+  //     void remove_all(const Client& client) {
+  //       for (const Term& id : client.stored_ids("Elixir.Counters").get())
+  //         client.server("Elixir.Counters", id).remove().get();
+  //     }
   template <class Id = Term>
   Response<std::vector<Id>> stored_ids(
       std::string_view supervisor,
@@ -194,6 +226,13 @@ class Client {
 
   // Reads all saved states in no particular order, and activates no server. The timeout is for
   // each page.
+  //
+  //     std::vector<Term> outdated_ids(const Client& client) {
+  //       std::vector<Term> ids;
+  //       for (const auto& [id, state, version] : client.stored("Elixir.Counters"))
+  //         if (version < 2) ids.push_back(id);
+  //       return ids;
+  //     }
   template <class Id = Term, class State = Term>
   StoredStates<Id, State> stored(std::string_view supervisor, std::chrono::milliseconds timeout =
                                                                   std::chrono::minutes(1)) const {

@@ -69,8 +69,9 @@ class CNode {
   int run();
 
   // ---- while it runs, any thread ------------------------------------------------------------
-  // Hands the workers over, tells the others, ends. `forget`: leaves the ring for good and deletes
-  // the ring file.
+  // Hands the workers over, tells the others, ends. With `forget`, it leaves the ring for good. It
+  // then deletes the ring file and both databases, children.db and states.db, once the remaining
+  // members have that data on their disks.
   void leave(bool forget = false);
   // Ends at once, as if killed, with exit status 0: the others find out by themselves.
   void stop();

@@ -1,4 +1,10 @@
 // CNodeOptions: the settings of a member, with their defaults. cnode.h includes this header.
+//
+//     const CNodeOptions kOptions{.name = "cpp1@10.0.0.6", .join = {"app@10.0.0.4"},
+//                                 .partitions = "quorum", .cluster_size = 3};
+//
+// The fields are the flags of `ringnode run`, with the same defaults. CNode::run() logs a wrong
+// value, and returns ExitStatus::usage.
 #pragma once
 
 #include <chrono>
@@ -9,96 +15,113 @@
 
 namespace supervisorring {
 
-// As the flags of `ringnode run`, with the same defaults. Designated initializers fix their order.
+// Add a new field at the end, because designated initializers depend on the order.
 // NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding)
 struct CNodeOptions {
-  std::string name;  // name@host
-  // Empty: the environment's RELEASE_COOKIE, else ~/.erlang.cookie
+  // The node's name, as name@host. It is required.
+  std::string name;
+  // The file with the cookie. By default, the node takes RELEASE_COOKIE from the environment, and
+  // then ~/.erlang.cookie.
   std::string cookie_file = {};
-  // Members of the cluster, tried until one answers; none: a ring of one, or the ring file's.
-  // dns:NAME: all that are called as this one at the addresses of NAME
+  // The members to join, which are tried until one answers. "dns:NAME" stands for the nodes with
+  // this node's name at all addresses of NAME. Without any, the node joins the members in its ring
+  // file, or founds a ring of one.
   std::vector<std::string> join = {};
-  std::string data_dir = {};  // empty: data/<name> below the working directory
-  // address[:port]; empty: the name's host where it is an address, loopback for localhost, else any
+  // The directory for the node's files, by default data/NAME@HOST below the working directory.
+  std::string data_dir = {};
+  // Where the node listens for other nodes, as ADDRESS[:PORT]. The default is the host of its name
+  // if that is an address, loopback for localhost, and otherwise all addresses.
   std::string listen = {};
-  // Of the nodes on other hosts only these may connect; none: all. NAME@HOST, HOST, NAME@, or an
-  // address or network: 10.1.0.0/16
+  // Which nodes on other hosts may connect, by default all. An entry is NAME@HOST, HOST, NAME@, an
+  // address, or a network such as 10.1.0.0/16.
   std::vector<std::string> allow = {};
-  // The same for those that may have this node leave, drain, undrain or remove members
+  // Which of those nodes may request leave, drain, undrain and remove, in the form of `allow`.
   std::vector<std::string> operators = {};
-  // The file of a BEAM's -ssl_dist_optfile, to speak TLS with other nodes (-proto_dist inet_tls);
-  // empty: none
+  // Enables TLS between nodes. It names a file like the -ssl_dist_optfile of a BEAM that runs with
+  // -proto_dist inet_tls.
   std::string tls = {};
-  // ADDRESS:PORT for health probes, metrics and status over HTTP; empty: none
+  // Where the node serves health checks, metrics and its status, as ADDRESS:PORT. By default, it
+  // serves no HTTP.
   std::string http = {};
-  // That run workers; 0: one for each core that the affinity mask and the CPU quota allow
+  // How many threads run workers. With 0, there is one for each core that the affinity mask and the
+  // CPU quota allow.
   unsigned threads = 0;
-  // How placement hashes atoms: as OTP 25 and below, or as 26 and above; 0: learnt from the cluster
+  // The OTP release whose hash of atoms is used for placement. It changed between 25 and 26. With
+  // 0, the node learns it from the cluster.
   int otp = 0;
-  // Join although this node cannot run what the cluster runs
+  // Joins even if this node cannot run every supervisor of the cluster.
   bool force = false;
-  // How long a silent member of the ring file is waited for
+  // How long the node waits for a member of its ring file that does not answer.
   std::chrono::milliseconds join_timeout{5000};
-  // What a partition does. keep-all: every side runs everything; quorum: a side without a
-  // quorum of the voters runs nothing. Empty: as the ring has it, and keep-all in a new ring
+  // What happens in a network partition. With "keep-all", each side runs all children. With
+  // "quorum", a side without a majority of the voters runs none. By default, the node takes the
+  // policy of its ring, and "keep-all" in a new ring.
   std::string partitions = {};
-  // A node from which nothing comes for so long is given up; the same on every node (net_ticktime)
+  // How long a node may be silent before its connection is closed. It is Erlang's net_ticktime, and
+  // must be the same on all nodes.
   std::chrono::seconds tick_time{60};
-  // For a worker's save_state(); one that takes longer stays, and is tried again later
+  // How long a handoff waits for a worker's open calls, and again for its state. A worker whose
+  // save_state() takes longer stays here, and the handoff is retried later.
   std::chrono::milliseconds migrate_timeout{10000};
-  // For handing workers over when this node leaves; what is left then ends with it. The default
-  // leaves time for a slow migrate and a second attempt
+  // How long a graceful stop may take for its handoffs. Workers that have not moved by then
+  // terminate with the node. The default leaves time for a slow migrate and a second attempt.
   std::chrono::milliseconds leave_timeout{30000};
-  // 1 to 16: a node of weight 2 owns twice as many children as one of weight 1
+  // The node's share of the children, from 1 to 16. A node of weight 2 owns twice as many as one of
+  // weight 1.
   unsigned weight = 1;
-  // So many members know an added child when start_child answers, or all that are up. With two, the
-  // loss of any one loses nothing
+  // How many members must store a new child's spec before start_child returns. If fewer are up, all
+  // of them must. With two, the loss of any one member loses no spec.
   unsigned list_copies = 2;
-  // They have it on their disks: it outlives a power cut of the whole cluster
+  // Those members write the spec to their disks first, so it survives a power cut of the whole
+  // cluster.
   bool list_sync = false;
-  // Names that are no members and were not used for so long are forgotten; 0: never
+  // How long the ring remembers the unused name of a former member. With 0, it never forgets one.
   std::chrono::seconds forget_names_after{30 * 24 * 3600};
-  // Of one supervisor: children that start at once; the others wait their turn, so that a failover
-  // does not flood the worker threads
+  // How many children of one supervisor may be starting at once. The others wait, so that a
+  // failover does not flood the worker threads.
   unsigned max_concurrent_starts = 256;
-  // A supervisor that has ended is started again. When it ends more than `top_restarts` times
-  // within `top_period`, the node leaves and run() returns ExitStatus::top_intensity. Negative:
-  // none is started again until other members run it again
+  // A supervisor that terminates is restarted. If that happens more than `top_restarts` times
+  // within `top_period`, the node leaves and run() returns ExitStatus::top_intensity. With a
+  // negative number, a supervisor is not restarted until other members run it again.
   int top_restarts = 3;
   std::chrono::seconds top_period{5};
-  // Appear in nodes(); otherwise the node is hidden
+  // Shows the node in nodes(). Otherwise it is a hidden node.
   bool published = false;
-  std::uint16_t epmd_port = 0;  // 0: the environment's ERL_EPMD_PORT, else 4369
-  // Where nodes listen that no epmd knows, as a BEAM's -erl_epmd_port says it. Then this one does
-  // so, too, unless `listen` has a port, and needs no epmd; 0: none
+  // The port of epmd. With 0, the node takes ERL_EPMD_PORT from the environment, and then 4369.
+  std::uint16_t epmd_port = 0;
+  // The port of all nodes in a cluster without epmd, like a BEAM's -erl_epmd_port. This node
+  // listens on it too, unless `listen` has a port. With 0, the node uses epmd.
   std::uint16_t node_port = 0;
-  // debug, info, notice, warning or error; lines go to standard error
+  // The lowest level that is logged: "debug", "info", "notice", "warning" or "error". The log goes
+  // to standard error, or to CNode::on_log().
   std::string log_level = "info";
-  // SIGTERM and SIGINT leave; a second one ends at once. SIGPIPE is ignored. For one node at most
+  // Stops the node gracefully on SIGTERM or SIGINT, and at once on a second signal. It also ignores
+  // SIGPIPE. At most one node of a program may set this.
   bool handle_signals = true;
-  // Where checkpoints are kept: "embedded", on the disk of every member, "memory", or the URL of a
-  // PostgreSQL database, "postgres://user:password@host/database"
+  // Where checkpoints are kept: "embedded" for the disk of every member, "memory", or the URL of a
+  // PostgreSQL database, such as "postgres://user:password@host/database".
   std::string store = "embedded";
-  // Children and checkpoints are on disk when they are acknowledged. Under "quorum", checkpoints
-  // are by default; see `no_sync`
+  // Acknowledges children and checkpoints only when they are on disk. Under "quorum", that is the
+  // default for checkpoints; see `no_sync`.
   bool sync = false;
-  // The schema of this cluster's tables in PostgreSQL
+  // The schema of this cluster's tables in PostgreSQL.
   std::string store_schema = "supervisorring";
-  // A fatal signal in a worker's callback is reported, so that the worker can be quarantined,
-  // before the previous handler gets it. Switch it off for a runtime that recovers from SIGSEGV, as
-  // a JVM
+  // Reports a fatal signal in a worker's callback before the previous signal handler gets it, so
+  // that the worker can be quarantined. Switch it off for a runtime that recovers from SIGSEGV,
+  // such as a JVM.
   bool handle_faults = true;
-  // The largest message from another node, in bytes, and the memory for all that are incomplete.
-  // At least 64 MiB
+  // The largest message from another node in bytes, which is at least 64 MiB. It also limits the
+  // memory for all incomplete messages together.
   std::size_t max_message = std::size_t{1} << 30;
-  // Under "quorum", the least number of voters. More than half of it found a cluster. 0: as the
-  // other members say
+  // The least number of voters under "quorum". A majority of this number can found a cluster. With
+  // 0, the node takes the value of the other members, or 3.
   unsigned cluster_size = 0;
-  // "manual": an empty node founds no cluster until `ringnode bootstrap` tells it to
+  // With "manual", an empty node founds no cluster until `ringnode bootstrap` tells it to.
   std::string bootstrap = "auto";
-  // With PostgreSQL, the node is refused while a cluster with another name uses its schema
+  // With PostgreSQL, the node is refused while a cluster with another name uses its schema.
   std::string cluster_name = {};
-  // Checkpoints are acknowledged from memory under "quorum" too, so a power cut can lose 100 ms
+  // Acknowledges checkpoints from memory even under "quorum", so a power cut can lose the last
+  // 100 ms.
   bool no_sync = false;
 };
 

@@ -136,12 +136,20 @@ std::optional<T> decode_as(const Term& term, Mismatch& mismatch) {
 
 }  // namespace detail
 
+// Returns the term of a value. Throws BadTerm if it has none, as for NaN.
+//
+//     const Term kPoint = as_term(std::pair(3, 4.5));  // {3, 4.5}
 template <class T>
 Term as_term(const T& value) {
   if constexpr (std::is_convertible_v<const T&, std::string_view>) return binary(value);
   else return detail::encode_as<T>(value);
 }
 
+// Converts a term, or returns an error that says which part of it does not fit the type.
+//
+//     Result<std::vector<int>> numbers_in(const Term& list) {
+//       return from_term<std::vector<int>>(list);
+//     }
 template <class T>
 Result<T> from_term(const Term& term) {
   Mismatch mismatch;
@@ -165,7 +173,10 @@ class Atom {
   Term term_;
 };
 
-// A decoded Binary refers to the bytes of the message, and copies of it share them.
+// A binary whose copies share their bytes. A decoded Binary refers to the bytes of the message, so
+// it is not aligned, and may keep the whole message in memory.
+//
+//     Binary silence(std::size_t samples) { return Binary::adopt(std::vector<float>(samples)); }
 class Binary {
  public:
   Binary() : Binary(BytesView()) {}

@@ -6,8 +6,12 @@
 //     SR_STRUCT(Job, "Elixir.Job", name, gain, steps);
 //
 // A declaration follows the type, in the same namespace. A struct needs a default constructor.
-// The compiler warns of a field that neither the declaration nor SR_NOT_SAVED lists. It can miss
-// one in a class that is no aggregate. This header needs Boost 1.78 or later.
+// This header needs Boost 1.78 or later.
+//
+// Only the listed fields are sent or saved, so the compiler warns of a field that neither the
+// declaration nor SR_NOT_SAVED lists. The warning does not fail a build with -Werror. It can miss a
+// field of a class that has a constructor, a private field or a virtual function, so prefer plain
+// structs.
 #pragma once
 
 #include <boost/version.hpp>
@@ -28,7 +32,10 @@
 #include "supervisorring/elixir_types.h"
 #include "supervisorring/unlisted_fields.h"
 
-// The enumerators are atoms of the same names.
+// The enumerators are atoms of the same names. Encoding one that is not listed throws BadTerm.
+//
+//     enum class Status { open, paid };
+//     SR_ENUM(Status, open, paid);
 #define SR_ENUM(Type, ...) BOOST_DESCRIBE_ENUM(Type, __VA_ARGS__) static_assert(true)
 
 // An Elixir struct; `module` is its name in Erlang, such as "Elixir.Job". In a request, a field
@@ -37,27 +44,48 @@
 #define SR_STRUCT(Type, module, ...) \
   SR_DESCRIBED("SR_STRUCT", Type, ::supervisorring::detail::AsStruct{module}, __VA_ARGS__)
 
-// The same as a map with atom keys.
+// As SR_STRUCT, for a map with atom keys.
+//
+//     struct Point { int x = 0, y = 0; };
+//     SR_MAP(Point, x, y);  // %{x: 0, y: 0}
 #define SR_MAP(Type, ...) \
   SR_DESCRIBED("SR_MAP", Type, ::supervisorring::detail::AsMap{}, __VA_ARGS__)
 
 // A keyword list. An absent key keeps the default of its field, and an unknown key is an error.
+//
+//     struct Paging { int limit = 50; };
+//     SR_KEYWORDS(Paging, limit);  // [limit: 50]
 #define SR_KEYWORDS(Type, ...) \
   SR_DESCRIBED("SR_KEYWORDS", Type, ::supervisorring::detail::AsKeywords{}, __VA_ARGS__)
 
 // The state of an Actor: a map with atom keys and '__version__'. An absent key keeps the default of
 // its field. An unknown key or a newer version is an error, so that no data is dropped. A map
-// without '__version__' has version 1. An Actor that loads an Elixir struct saves it as one.
+// without '__version__' has version 1. An Actor that loads an Elixir struct saves it as one, but
+// its new and upgraded states are plain maps.
+//
+//     struct Route { std::vector<Point> stops; };
+//     SR_STATE(Route, 1, stops);  // %{__version__: 1, stops: []}
+//
+// A struct at any depth can gain a field, which has its default in older states. That needs
+// upgrade() only for an SR_KEYWORDS inside a list, and for an alternative of a variant whose old
+// fields also fit another one. saved_term.h says how values are saved.
 #define SR_STATE(Type, version, ...) \
   SR_DESCRIBED("SR_STATE", Type, ::supervisorring::detail::AsState{version}, __VA_ARGS__)
 
-// The same for a state that is always this Elixir struct, also when it is new or upgraded.
+// As SR_STATE, for a state that is always this Elixir struct, also when it is new or upgraded.
+//
+//     struct Bill { Status status = Status::open; };
+//     SR_STRUCT_STATE(Bill, "Elixir.Bill", 1, status);
 #define SR_STRUCT_STATE(Type, module, version, ...)                                           \
   SR_DESCRIBED("SR_STRUCT_STATE", Type, (::supervisorring::detail::AsState{version, module}), \
                __VA_ARGS__)
 
 // Lists the fields that the declaration leaves out on purpose. They have their defaults in each
 // decoded value. For private fields, write `friend SR_NOT_SAVED(...)` below them in the class.
+//
+//     struct Page { std::string body; std::optional<int> cached_words; };
+//     SR_STATE(Page, 1, body);
+//     SR_NOT_SAVED(Page, cached_words);
 #define SR_NOT_SAVED(Type, ...)                                                                    \
   __attribute__((unused)) constexpr auto supervisorring_not_saved(Type**) {                        \
     return ::boost::mp11::mp_list<BOOST_PP_SEQ_ENUM(                                               \
@@ -66,8 +94,11 @@
   static_assert(true)
 #define SR_TYPE_OF_FIELD(step, Type, field) decltype(Type::field)
 
-// Gives a field or an enumerator an atom that is no C++ name: SR_RENAME(&Cart::is_paid, "paid?") or
-// SR_RENAME(Phase::fresh, "new").
+// Gives a field or an enumerator an atom that is no C++ name. An enumerator is written without `&`.
+//
+//     struct Order { bool is_paid = false; };
+//     SR_MAP(Order, is_paid);
+//     SR_RENAME(&Order::is_paid, "paid?");
 #define SR_RENAME(what, name)                                 \
   [[maybe_unused]] constexpr const char* supervisorring_name( \
       ::supervisorring::detail::Constant<what>) {             \

@@ -1,19 +1,12 @@
 // Timers, messages and rows that are saved with the state of a server on demand.
 //
-// Timers and messages take effect if the handler returns and its state is saved, and then
-// change their target exactly once. guides/reference-cpp.md has an example, and
-// reference-servers.md the rules.
+// They take effect if the handler returns and its state is saved. A timer or message then changes
+// its target exactly once. guides/cpp/state.md has examples with tests, and durable_terms.h has
+// cancel(), postpone(), after_save(), delete_row() and the forms that take terms.
 //
-// In setup() and activate(), a timer of the same name and period keeps its time, and nothing takes
-// effect before the server has a saved state.
-//
-// All functions throw std::logic_error in terminate() and outside a server on demand, and
-// std::invalid_argument for a time, a name or an id that is out of range. With a full backlog,
-// tell() and schedule() throw GenServer::Exit with the reason {backlog_full, Text}.
-//
-// Rows are saved and undone with the state too, and are read from the store on demand. What
-// init() or setup() puts before the saved state is loaded counts only if there is none. Beyond a
-// limit the request fails with {not_saved, Text}.
+// Call these functions on the thread of a handler, of setup() or of activate(). They throw
+// std::logic_error in terminate() and outside a server on demand, and std::invalid_argument for a
+// time, a name, a key or an id that is out of range.
 //
 // In a TestWorker (testing.h), sent() has what was told, to {Supervisor, Id}, and advance() fires
 // the timers. Rows need AsServer there.
@@ -84,24 +77,61 @@ class RowsAwaiter {
 
 namespace supervisorring::durable {
 
-// These name a handler of an Actor, whose parameters the compiler checks.
+// Sends a message to that handler of the server `id`, which must be a server on demand. The
+// compiler checks the arguments. Messages from one server to another keep their order.
+//
+//     #include <supervisorring/durable.h>
+//     using namespace supervisorring;
+//
+//     struct Funds { std::int64_t cents = 0; };
+//     SR_STATE(Funds, 1, cents);
+//
+//     struct Account : Actor<Account, Funds> {
+//       void deposit(std::int64_t cents) { state.cents += cents; }
+//       void transfer(std::string to, std::int64_t cents) {
+//         state.cents -= cents;
+//         durable::tell<&Account::deposit>("Elixir.Accounts", to, cents);
+//       }
+//     };
+//     SR_HANDLERS(Account, deposit, transfer);
+//
+// In setup() or activate(), the message is sent at every activation, but not before the server has
+// a saved state. With a full backlog, it throws GenServer::Exit with the reason
+// {backlog_full, Text}.
 template <auto Handler, class Id, class... Arguments>
 void tell(std::string_view supervisor, const Id& id, const Arguments&... arguments) {
   tell(atom(supervisor), as_term(id), detail::durable_message<Handler>(arguments...));
 }
+
+// Sends a message to that handler of this server later. The timer replaces any timer called `name`,
+// which is a term of up to 1,024 encoded bytes.
+//
+//     void pay_daily() {
+//       durable::schedule<&Account::deposit>(atom("pay"), durable::every(std::chrono::days(1)), 5);
+//     }
+//
+// You can call it in setup() or activate() without resetting an existing timer that has the same
+// name and period. A new server's timer starts with its first save. Beyond 4 MiB of timers, it
+// throws GenServer::Exit with the reason {backlog_full, Text}.
 template <auto Handler, class... Arguments>
 void schedule(const Term& name, const When& when, const Arguments&... arguments) {
   schedule(name, when, detail::durable_message<Handler>(arguments...));
 }
 
-// Sends {Name, Arguments...}, or the atom Name alone, as to a server in Elixir.
+// As tell() above, for a server whose class you do not have, such as one in Elixir. The message is
+// {Name, Arguments...}, or the atom Name alone.
 template <class Id, class... Arguments>
 void tell(std::string_view supervisor, const Id& id, std::string_view name,
           const Arguments&... arguments) {
   tell(atom(supervisor), as_term(id), detail::request_of(name, arguments...));
 }
 
-// The same three with other attempts and pauses than the default.
+// These three also take a Retry, which sets the attempts and the pauses between them.
+//
+//     void refund(std::string to) {
+//       const durable::Retry patient{.attempts = durable::Retry::kForever};
+//       durable::tell<&Account::deposit>(patient, "Elixir.Accounts", to, 100);
+//     }
 template <auto Handler, class Id, class... Arguments>
 void tell(const Retry& retry, std::string_view supervisor, const Id& id,
           const Arguments&... arguments) {
@@ -118,8 +148,20 @@ void tell(const Retry& retry, std::string_view supervisor, const Id& id, std::st
   tell(retry, atom(supervisor), as_term(id), detail::request_of(name, arguments...));
 }
 
-// ---- rows. A value is converted as a state is -------------------------------------------------
+// ---- rows ------------------------------------------------------------------------------------
 
+// Adds or replaces a row. The value is converted as a state is, and is saved or undone together
+// with the state. Beyond a limit on rows, the request fails with {not_saved, Text}.
+//
+//     Task<int> count_visit(std::string page) {
+//       const std::optional<int> before = co_await durable::get_row<int>("visits", page);
+//       durable::put_row("visits", page, before.value_or(0) + 1);
+//       co_return before.value_or(0) + 1;
+//     }
+//
+// What init() or setup() puts before the saved state is loaded is kept only if the server has no
+// saved state. activate() can change rows, and upgrade() cannot. The functions for rows throw
+// std::logic_error in a function of after_save().
 template <class Value>
 void put_row(std::string_view collection, const RowKey& key, const Value& value) {
   if constexpr (std::is_convertible_v<const Value&, std::string_view>)
@@ -127,7 +169,9 @@ void put_row(std::string_view collection, const RowKey& key, const Value& value)
   else put_row(collection, key, detail::saved_term(value));
 }
 
-// A row that is no `Value` throws GenServer::Exit with the reason {bad_state, Text}.
+// Reads a row from the store, and returns its value, or nullopt if there is none. A handler sees
+// its own changes. Throws GenServer::Exit with the reason {bad_state, Text} if `Value` cannot hold
+// all of the row.
 template <class Value = Term>
 Task<std::optional<Value>> get_row(std::string collection, RowKey key) {
   const auto read = [&](auto then) { get_row(collection, key, std::move(then)); };
@@ -139,7 +183,13 @@ Task<std::optional<Value>> get_row(std::string collection, RowKey key) {
                                  detail::from_row<Value>(collection, key.term(), *found));
 }
 
-// Returns the keys and values in ascending order of the keys, and throws as get_row() does.
+// Returns the keys and values of the range in ascending order of the keys, and throws as get_row()
+// does.
+//
+//     Task<std::size_t> count_pages() {
+//       const auto visits = co_await durable::rows<std::string, int>("visits");
+//       co_return visits.size();
+//     }
 template <class Key = Term, class Value = Term>
 Task<std::vector<std::pair<Key, Value>>> rows(std::string collection, RowRange range = {}) {
   const auto read = [&](auto then) { rows(collection, range, std::move(then)); };

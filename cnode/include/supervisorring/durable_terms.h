@@ -1,4 +1,5 @@
-// The functions of durable.h that take terms, for a server that is a plain GenServer.
+// The functions of durable.h that take terms, so that a plain GenServer can use them too.
+// durable.h includes this header, and says where they may be called and what they throw.
 #pragma once
 
 #include <chrono>
@@ -21,17 +22,31 @@ namespace supervisorring::durable {
 // functions run in their order and at most once, and none runs if its handler or the write fails.
 // It may capture `this` to send messages. Later handlers may have run, so capture values instead of
 // using the state.
+//
+//     void announce(int left) {
+//       durable::after_save([left] { std::printf("%d tickets are left\n", left); });
+//     }
 void after_save(std::function<void()> effect);
 
 // Returns the map that the running request has carried, such as the context of a trace. It is empty
 // if there was none. call_child(), tell() and schedule() pass it on, also from a continuation.
 Term meta();
+
 // Replaces that map for the rest of the handler. Throws std::invalid_argument unless it is a map
 // of at most 4,096 bytes in the external format. Both functions work in any child.
+//
+//     void trace_as(std::string_view id) {
+//       if (durable::meta().find("trace") == nullptr)
+//         durable::put_meta(Term::map({{atom("trace"), binary(id)}}));
+//     }
 void put_meta(const Term& map);
 
-// With `every` and one of the others, the latter is the first time. Each can be up to 2^48 ms, as
-// in Erlang. A system_clock::time_point ends in 2262, so use sys_seconds for a later `at`.
+// When a timer fires: `after` a delay, `at` a time, or `every` period. With `every` and one of the
+// others, the latter is the first time. Each can be up to 2^48 ms, as in Erlang. A
+// system_clock::time_point ends in 2262, so use sys_seconds for a later `at`.
+//
+//     const durable::When kHourlyFromNow{.after = std::chrono::seconds(0),
+//                                        .every = std::chrono::hours(1)};
 struct When {
   std::optional<std::chrono::milliseconds> after = {};
   std::optional<std::chrono::sys_time<detail::AnyDuration>> at = {};
@@ -51,15 +66,25 @@ struct Retry {
   std::chrono::milliseconds max_backoff{30'000};
 };
 
-// The message goes to handle_cast of that server.
+// Sends a saved message to handle_cast() of that server.
 void tell(const Term& supervisor, const Term& id, const Term& message);
 void tell(const Retry&, const Term& supervisor, const Term& id, const Term& message);
-// The message comes to handle_info. It replaces a timer of that name.
+// Sends the message to this server's handle_info() later, and replaces any timer called `name`.
 void schedule(const Term& name, const When&, const Term& message);
 void schedule(const Retry&, const Term& name, const When&, const Term& message);
+
+// Removes the timer called `name`, if there is one. It does not fire, even if it was due.
+//
+//     void stop_paying() { durable::cancel(atom("pay")); }
 void cancel(const Term& name);
-// The message or timer whose handler runs comes again after the delay, and no attempt is counted.
+
+// Has the message or timer whose handler runs come again after the delay, and counts no attempt.
 // The handler's state is saved as usual. Throws std::logic_error in any other callback.
+//
+//     void ship(bool is_in_stock) {
+//       if (!is_in_stock) return durable::postpone(std::chrono::minutes(5));
+//       durable::tell("Elixir.Orders", 17, "shipped");
+//     }
 void postpone(detail::AnyDuration delay);
 
 // The key of a row is an integer of 64 bits, or at most 1,024 bytes. Integers sort first.
@@ -113,10 +138,21 @@ class RowRange {
   bool takes_last_ = false;
 };
 
+// Adds or replaces a row.
 void put_row(std::string_view collection, const RowKey&, const Term& value);
+// Deletes a row, if it exists.
 void delete_row(std::string_view collection, const RowKey&);
-// `then` runs later, but as a part of the calling handler: no message is handled between the two,
-// and their changes are saved or undone together. The rows are in ascending order of their keys.
+
+// These read rows, and pass them to `then` in ascending order of their keys. `then` runs later, but
+// as a part of the calling handler: no message is handled between the two, and their changes are
+// saved or undone together.
+//
+//     void rename_page(std::string from, std::string to) {
+//       durable::get_row("visits", from, [=](std::optional<Term> visits) {
+//         if (visits) durable::put_row("visits", to, *visits);
+//         durable::delete_row("visits", from);
+//       });
+//     }
 void get_row(std::string_view collection, const RowKey&,
              std::function<void(std::optional<Term>)> then);
 void rows(std::string_view collection, const RowRange&, std::function<void(std::vector<Row>)> then);

@@ -1,15 +1,21 @@
 // Expected<T, E>: a value or the reason for its absence, as {:ok, value} or {:error, reason}.
 //
 //     #include <supervisorring/expected.h>
+//     using namespace supervisorring;
 //
 //     Expected<int> half(int number) {
 //       if (number % 2 != 0) return Unexpected(Atom("odd"));
 //       return number / 2;
 //     }
 //
-// An Expected<void, E> is :ok or {:error, reason}, and `return {};` is its success. The members are
-// named as those of C++23's std::expected. No other header includes this one, since a program may
-// have its own types of these names.
+// The reason is an Atom unless you name another type. An Expected<void, E> is :ok or
+// {:error, reason}, and `return {};` is its success. A coroutine returns a Task<Expected<T, E>>.
+//
+// An error is an ordinary reply, so it undoes no change to the state. A caller in C++ gets the same
+// Expected, whereas a timeout or a crash throws RequestFailed.
+//
+// The members are named as those of C++23's std::expected. No other header includes this one, since
+// a program may have its own types of these names.
 #pragma once
 
 #include <concepts>

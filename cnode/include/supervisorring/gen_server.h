@@ -3,7 +3,7 @@
 //
 // One callback runs at a time, in the order of the messages, so a worker needs no locks. It may
 // block: only this worker waits. An exception ends the worker, as a crash does in Erlang, and its
-// supervisor starts it again.
+// supervisor starts it again. In a server on demand, it fails only the request.
 //
 // Callbacks, results and exit reasons mean what they mean in OTP's gen_server(3).
 #pragma once
@@ -61,9 +61,9 @@ class GenServer {
     Term value;
     bool waits = false;
 
-    // The caller gets it when every node of the ring has the state that save_state() gives then. So
-    // the answered change is there after the loss of any node: load_state() gets that state before
-    // the worker handles its first message elsewhere.
+    // The caller gets it when the store has the state that save_state() gives then. Under `quorum`,
+    // that means a majority of the voters. So the answered change is there after the loss of any
+    // node: load_state() gets that state before the worker handles its first message elsewhere.
     Reply after_checkpoint() && {
       waits = true;
       return std::move(*this);

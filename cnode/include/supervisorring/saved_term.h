@@ -8,7 +8,19 @@
 // | an optional that holds a value whose term is nil     | {'$some', Term}             |
 // | a time that microseconds cannot stand for            | {'$ticks', Count}           |
 //
-// It is apart from the codecs because it decodes, and the type of a reply may have no decoder.
+// The index counts the alternatives of the std::variant, so add new ones at the end. Two SR_MAP
+// structs with the same fields need such a tag, and SR_STRUCT avoids it by saving the struct's
+// name. Requests, replies, saved messages and the parts of a type with your own Codec get no tags.
+// The compiler warns of the common cases.
+//
+// Two values are rounded: a time in nanoseconds is rounded down to microseconds, and a long double
+// becomes a double. Times stay exact if they are keys that would become equal, and so do
+// time_point::min() and max().
+//
+// A value that cannot be saved fails its request, and the error names the field. Examples are NaN,
+// infinity, an enumerator that SR_ENUM does not list, and two keys that would load as one.
+//
+// This is apart from the codecs because it decodes, and a reply's type may have no decoder.
 #pragma once
 
 #include <string>

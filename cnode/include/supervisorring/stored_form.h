@@ -14,7 +14,8 @@
 // | some keywords, in any order         | all, as declared  | refused       |
 // | a DateTime of another precision     | a DateTime        | refused       |
 //
-// Lists are stricter because an element that both moves and changes cannot be recognized.
+// Lists are stricter because an element that both moves and changes cannot be recognized. Such
+// an element can also gain nil for an absent optional key.
 #pragma once
 
 #include <memory>

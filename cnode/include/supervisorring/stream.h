@@ -8,8 +8,12 @@
 //     }
 //
 // A stream is a handle that may be copied and used on any thread. It ends with close() or fail(),
-// or with its last copy. It is cancelled when the consumer stops, when the worker terminates, and
-// when a handoff has waited for it for the whole of `migrate_timeout`.
+// or with its last copy. It is cancelled when the consumer halts, when the worker terminates, and
+// when a handoff has waited for it for the whole of `migrate_timeout`. In the last case, the
+// consumer exits with :handoff.
+//
+// The consumer's option `window` sets how far the producer may be ahead, by default 8 MiB or 256
+// values.
 #pragma once
 
 #include <coroutine>
@@ -21,7 +25,7 @@
 
 namespace supervisorring {
 
-// It ends the handler that does not catch it, and the worker goes on.
+// Thrown by emit(). It ends a handler that does not catch it, and the worker goes on.
 class StreamCancelled : public std::runtime_error {
  public:
   StreamCancelled() : std::runtime_error("the stream was cancelled") {}
@@ -29,11 +33,12 @@ class StreamCancelled : public std::runtime_error {
 
 class StreamBase {
  public:
-  // The consumer gets the values so far, and then the end of the stream.
+  // Ends the stream. The consumer still gets the values that have been sent.
   void close() const;
-  // The consumer gets the values so far, and then exits with this reason.
+  // Ends the stream. The consumer gets the values that have been sent, and then exits with
+  // `reason`.
   void fail(Term reason) const;
-  // False once it has been closed, has failed or has been cancelled.
+  // Returns false once the stream has been closed, has failed or has been cancelled.
   bool is_open() const;
 
   class Emitted;
@@ -68,10 +73,10 @@ class [[nodiscard]] StreamBase::Emitted {
 template <class T>
 class Stream : public StreamBase {
  public:
-  // For a handler of an Actor: `co_await` sends the value at once, and resumes when the consumer
-  // has room for another one. It throws StreamCancelled unless the stream is open.
+  // Sends the value when a handler of an Actor awaits it, and resumes when the consumer has room
+  // for another one. Throws StreamCancelled unless the stream is open.
   Emitted emit(const T& value) const { return emit_term(as_term(value)); }
-  // The same for any thread, which it blocks. Returns is_open().
+  // Sends the value from any thread, and blocks it until the consumer has room. Returns is_open().
   bool write(const T& value) const { return write_term(as_term(value)); }
 
  private:

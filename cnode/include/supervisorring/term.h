@@ -8,7 +8,8 @@
 // copied from any thread.
 //
 // A function that is asked of the wrong type, as to_int64() of an atom, throws BadTerm. In a worker
-// that ends the child, as a badmatch does in Erlang, and nothing else.
+// that ends the child, as a badmatch does in Erlang, and nothing else. In a server on demand, it
+// fails only the request.
 #pragma once
 
 #include <array>

@@ -1,4 +1,5 @@
-// The names that release 0.1 had for nodes. CHANGELOG.md lists their replacements.
+// The names that release 0.1 had for nodes. guides/migrate/older-releases.md lists their
+// replacements.
 #pragma once
 
 #include "supervisorring/cnode.h"

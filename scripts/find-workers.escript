@@ -1,5 +1,7 @@
 #!/usr/bin/env escript
 %% Prints the first configuration file of the rebar3 project in ROOT that asks for C++ workers.
+%% It looks in the .config and .config.src files of the root and of config/. For Mix, mix.exs looks
+%% in the compile-time configuration and in config/runtime.exs.
 -spec main([string()]) -> ok.
 main([Root]) ->
     Files = filelib:wildcard("*.{config,config.src}", Root)

@@ -3,6 +3,9 @@
 %%
 %% The entries are first spooled to a folder beside the file, and sorted there by their ids. That
 %% reveals duplicates in constant memory, and the embedded store takes sorted keys much faster.
+%%
+%% A duplicate is therefore found only after the last state. The folder is called import.*, needs
+%% room for three times the size of the file, and stays only if the calling process is killed.
 -module(supervisorring_import).
 
 -include_lib("kernel/include/file.hrl").
@@ -179,7 +182,7 @@ encoded_id(Id, Position) ->
 -spec refuse_id(pos_integer(), binary()) -> no_return().
 refuse_id(Position, Cause) -> error({supervisorring, {bad_id, {entry, Position}}, {reason, Cause}}).
 
-%% Returns the record of docs/internals/servers.md, as a server without open calls saves it.
+%% Returns the record of docs/internals/formats.md, as a server without open calls saves it.
 saved_record(Id, State, #spool{import = #import{module = Module}, version = Version} = Spool) ->
     Saved = dump(Id, State, Spool),
     Snapshot = supervisorring_saved_state:snapshot(Version, Saved),

@@ -1,4 +1,14 @@
 %% Reads the saved states of a supervisor page by page, and activates no server.
+%%
+%% A listing has the same ids as `ringnode list', `show' and `export'. It leaves out a server that
+%% has only been read or has deleted itself, and has to read the states for that. A server that has
+%% received a saved message is listed even if it still has its initial state. `ringnode explain' and
+%% the dashboard also find an unlisted server if it is in which_children, has unsent messages, or is
+%% reported as slow or failing.
+%%
+%% A state that cannot be converted comes as it was saved, and the log warns of it once. That
+%% applies to newer states on an old node, to an upgrade/2 that reads rows or calls delete_rows, and
+%% to all states of a C++ class or of a supervisor that nobody runs.
 -module(supervisorring_stored).
 
 -include("../supervisorring.hrl").

@@ -9,6 +9,15 @@
 %%
 %% cnode/program/files/default_directory.h does the same for a C node, whose directories have other
 %% names.
+%%
+%% Files of an earlier release directly in data/ count as this name's. The directory of a former
+%% name is renamed. Outside a release it has to be from another host, and a C node takes only one
+%% with its NAME. A new directory inside a release goes below the release's root.
+%%
+%% A node whose `data_dir' has no files yet warns if one of the first two has data. A named release
+%% also keeps the link for a configured directory, so it notices when that setting is lost or
+%% changed. A node with a temporary directory and the embedded store warns that it keeps nothing,
+%% except under `mix test'.
 -module(supervisorring_data_dir).
 
 -include_lib("kernel/include/file.hrl").

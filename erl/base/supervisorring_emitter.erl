@@ -8,7 +8,7 @@
 %%   [supervisorring, child, failed]  a child of this member waits for its next attempt to start:
 %%       #{count => 1}, #{supervisor, id, reason, next_attempt_ms}
 %%   [supervisorring, server, Event]  of a server on demand on this BEAM, with #{supervisor, id}.
-%%       guides/reference-monitoring.md lists the events
+%%       guides/reference/metrics.md lists the events
 %%   [supervisorring, status]  what supervisorring_telemetry:status/0 finds
 -module(supervisorring_emitter).
 

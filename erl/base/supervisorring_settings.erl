@@ -23,7 +23,8 @@
 %% Mix reads the first while it compiles.
 -define(OTHER_KEYS, [prebuilt, included_applications]).
 
-%% guides/reference.md says what each key does. A key with a flag is passed on to the port program.
+%% guides/reference/configuration.md says what each key does. A key with a flag is passed on to the
+%% port program.
 -spec table() -> #{key() => {kind(), Default :: term()} | {kind(), term(), Flag :: string()}}.
 table() ->
     #{join => {join, undefined},

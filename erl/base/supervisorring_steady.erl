@@ -1,5 +1,13 @@
 %% Tells whether a request for a child can do without the port program, because that would only find
 %% the child running here. Whether a handoff has paused the child is known to the gate.
+%%
+%% Such a child is *steady*: this member owns and runs it, is not terminating it, and has not paused
+%% it. A function of `exec' then runs without the port program. It takes a ticket from the gate, so
+%% a handoff waits for it. The port program gets every other request, and also a function or result
+%% that some member might not decode.
+%%
+%% `ensure_started' asks the same question about a cached pid, once the owner has answered
+%% `already_started' for that pid and spec.
 -module(supervisorring_steady).
 
 -export([pid/1, is/2]).

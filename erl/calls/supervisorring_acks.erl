@@ -1,8 +1,9 @@
 %% The acknowledgements that this node owes to servers on other nodes, which may then forget their
-%% replies. docs/internals/servers.md has the formats.
+%% replies. docs/internals/protocol.md has the messages.
 %%
 %% An acknowledgement travels with the next request to its server. The rest leave together, in one
-%% message for each node. Losing one is harmless, since the reply then expires.
+%% message for each node. Losing one is harmless, since the reply then expires. Consistent calls and
+%% inner calls are acknowledged separately.
 -module(supervisorring_acks).
 
 -export([new/0, add/3, take/1, flush/0, pass_on/1]).

@@ -3,6 +3,10 @@
 %% Such a cast goes straight to an instance that a gate has lent. Otherwise a courier takes it, and
 %% all that follow until it has caught up. There is one for each caller and child, so a child that
 %% cannot be reached holds up no other. The caller's other requests to the child wait for it.
+%%
+%% A courier sends one cast in each round trip if the child is on a C node, or if the cast has a
+%% meta and goes to another node. Casts to hundreds of unreachable children delay their caller's
+%% other casts (supervisorring_cast_pacer).
 -module(supervisorring_cast_queue).
 
 -export([new/0, cast/3, await/2]).

@@ -15,7 +15,7 @@
 -type error() :: superseded | no_quorum | store_unavailable | not_replicated | binary().
 -type side_row() :: {Name :: binary(), Due :: integer(), binary()}.
 -type edits() :: {Erase :: [Name :: binary()], Put :: [side_row()]}.
-%% docs/internals/splices.md explains these two.
+%% docs/internals/protocol.md explains these two.
 -type save() :: binary() | {base, binary()} | {splice, Head :: binary(), Delta :: binary()}.
 -type commit_result() :: ok | {ok, Head :: binary()} | {error, needs_whole | error()}.
 -export_type([epoch/0, error/0, side_row/0, edits/0, save/0, commit_result/0]).

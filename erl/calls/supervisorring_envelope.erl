@@ -1,4 +1,4 @@
-%% What a call of a server on demand carries besides its request. docs/internals/servers.md has the
+%% What a call of a server on demand carries besides its request. docs/internals/protocol.md has the
 %% formats, and cnode/worker/server/server_protocol.h is the same on a C node.
 -module(supervisorring_envelope).
 

@@ -1,6 +1,9 @@
 %% Takes the gate's ticket and makes the call on a server's owner, for a caller on another node that
 %% knows no instance. The caller would need a round trip for each.
 %% cnode/api/calls/relayed_call.h is the same on a C node.
+%%
+%% A request whose deadline has passed is answered with {unsent, none}, since it might otherwise run
+%% after the later calls of its caller.
 -module(supervisorring_first_call).
 
 -export([call/5, serve/5]).

@@ -1,5 +1,10 @@
 %% Finds a child's owner and process, and the node that answers a request. A member that runs the
 %% supervisor uses its own tables and port program, and any other node acts as a client.
+%%
+%% whereis, which_children, start_child and ensure_started never return a pid whose exit the caller
+%% has seen (supervisorring_exits). While a child's node is late with that check, whereis trusts the
+%% location cache, as a `via' name always does. A lookup of a child that is not in the cache waits
+%% for its node.
 -module(supervisorring_lookup).
 
 -export([find/2, find/3, whereis/2, whereis_name/1]).

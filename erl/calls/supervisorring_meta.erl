@@ -1,9 +1,12 @@
 %% The small map that a request to a server on demand can carry, such as the context of a trace.
-%% cnode/worker/server/request_meta.h is the same in C++, and docs/internals/messages.md has the
+%% cnode/worker/server/request_meta.h is the same in C++, and docs/internals/protocol.md has the
 %% formats.
 %%
 %% It travels in the external format, and only a reader decodes it. So a map that a node cannot
 %% decode costs no request.
+%%
+%% The form in which a gate casts it never leaves the node, so a cast that a handoff passes on loses
+%% its meta. tracing_SUITE checks the formats.
 -module(supervisorring_meta).
 
 -export([get/0, put/1, own/0, adopt/1, take_option/1, encode/1, add_note/2, in_notes/1]).

@@ -3,6 +3,12 @@
 %% With it, a first request goes straight to the owner. The copy may be outdated, so a guess is only
 %% for requests that the wrong member refuses or passes on, and that can be repeated.
 %% cnode/api/calls/owner_guesses.h is the same in C++.
+%%
+%% A copy is renewed at most once a second.
+%%
+%% A client that has been idle for a second needs one more round trip, to check that the member
+%% still answers. A first cast to a server that the caller's node has not used yet also takes one
+%% more.
 -module(supervisorring_owners).
 
 -export([new/0, guess/2, find/3, distrust/1, has_gate/2]).

@@ -1,5 +1,9 @@
 %% The process that runs the callbacks of one listener of a `DistributedSupervisor'. It lasts as
 %% long as that supervisor, so a listener can keep ETS tables and a process dictionary.
+%%
+%% A listener gets its events in order. Those of a child on a C node go to one of the BEAM nodes
+%% that have listeners, and a lost connection to the C node counts as the child's exit. When a C
+%% node stops gracefully, `on_node_terminate' gets an empty list of statuses.
 -module(supervisorring_listener).
 
 -export([start_link/1, tell/3, stop/2]).

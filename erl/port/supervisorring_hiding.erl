@@ -3,6 +3,8 @@
 %% With `prevent_overlapping_partitions', `global' has all nodes disconnect from an end of that
 %% link, and does so again whenever they have reconnected. It ignores hidden connections, so the
 %% member uses those until the link works.
+%%
+%% In a clean partition, that setting may briefly disconnect nodes on the same side too.
 -module(supervisorring_hiding).
 
 -export([set/1, connector/1]).

@@ -2,6 +2,9 @@
 %% there is none, as on macOS.
 %%
 %% Nothing here waits for the file server, which the user's code can hold up.
+%%
+%% A port program that is starved of CPU time is not replaced. Its member cannot fence itself
+%% meanwhile, as if it were paused.
 -module(supervisorring_os_process).
 
 -export([start_time/1, traffic/1, cpu_ms/1, activity/1]).

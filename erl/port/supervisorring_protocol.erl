@@ -1,5 +1,31 @@
 %% The types of the port protocol: the commands that the port program sends, and the events that it
-%% receives. docs/internals/port.md describes the framing and the recovery.
+%% receives. docs/internals/protocol.md describes the framing.
+%%
+%% A frame from the program has all effects of one step, which the BEAM executes in order and never
+%% in part. Only a large message of a C++ child ends a frame early. These modules execute the
+%% commands, and the last is the handler that the port owner is given when it starts:
+%%   - supervisorring_port has lifecycle_command(), about the port program itself.
+%%   - supervisorring_orders has process_command(): messages, monitors, calls and recovery state.
+%%   - supervisorring_commands has member_command(): the ring, supervisors and children.
+%%
+%% The BEAM gathers up to 256 results of starts and verbs, so a wave of handoffs takes one frame for
+%% each step. The program returns an event that it cannot decode as {unreadable, Bytes, Cause}, and
+%% handles the rest of the frame. The command {time, Correction, Doubt} tells the BEAM how far the
+%% ring's time is from its clock.
+%%
+%% Other nodes never see a pid that the program has made up. Each registered process and each child
+%% is a BEAM process (a relay or a proxy), to whose pid the program binds its own process. The store
+%% is passed in SUPERVISORRING_STORE, since its URL may have a password. When its standard input
+%% closes, the program exits without leaving the ring.
+%%
+%% The BEAM keeps the program's recovery state (cnode/supervision/port/beam.h). When the program
+%% restarts, the BEAM kills all candidates and resumes every paused child, except one whose commit
+%% is unanswered, which the restarted program repeats.
+%%
+%% The BEAM also repeats unanswered requests. A start carries its request's tag, so a repeat gets
+%% the same pid. A change for another member is recorded before it is sent, so a repeat that finds
+%% it made counts as a success. If that member is lost, the port program asks the next owner, and
+%% the record stays until the request is answered.
 -module(supervisorring_protocol).
 
 -export_type([command/0, lifecycle_command/0, process_command/0, member_command/0, event/0]).

@@ -2,6 +2,9 @@
 %%
 %% A caller gets the reason as its error, an exit reason is replaced by it, and a message that
 %% nobody waits for is dropped. Each of them is logged.
+%%
+%% That covers an event that the port program returns as `unreadable', an event above 128 MiB, and a
+%% command that the BEAM cannot decode.
 -module(supervisorring_undecodable).
 
 -export([input/2, exit_reason/1, orders/1]).

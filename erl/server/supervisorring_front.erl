@@ -1,5 +1,14 @@
-%% The process of a server on demand, which docs/internals/servers.md calls the front. It has the
+%% The *front* of a server on demand, which is the process that has the child's pid. It has the
 %% queue and the ledger, and runs no code of the user. supervisorring_handler does that.
+%% cnode/worker/server/server_front.h is the same for a C++ server, and has the state machine.
+%%
+%% These are its further parts:
+%%
+%%   supervisorring_write        the open write
+%%   supervisorring_load         the load reports
+%%   supervisorring_idleness     when to passivate the server, or to erase its record
+%%   supervisorring_hibernation  when the front and the handler hibernate
+%%   supervisorring_host         the store, the supervisor and the timers' clock
 -module(supervisorring_front).
 
 -include("../supervisorring.hrl").

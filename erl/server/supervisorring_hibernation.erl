@@ -1,5 +1,6 @@
-%% Tells the two processes of a server on demand when to hibernate. An idle process never collects
-%% its garbage otherwise, and that is most of a small server's memory.
+%% Tells the two processes of a server on demand when to hibernate: after an idle second, or later
+%% if their heaps are large. An idle process never collects its garbage otherwise, and that is most
+%% of a small server's memory.
 -module(supervisorring_hibernation).
 
 -export([first_wait/0, further_wait/1]).

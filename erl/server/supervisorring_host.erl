@@ -1,5 +1,8 @@
 %% What a server on demand runs on: its store, its supervisor and the clock of its timers. They are
 %% those of the ring, or the stand-ins of a test.
+%%
+%% A test runs the real front and handler. Its store is an ETS table (supervisorring_test_table),
+%% and a process finds its clock through supervisorring_test_scope.
 -module(supervisorring_host).
 
 -include("supervisorring_test.hrl").

@@ -1,5 +1,12 @@
 %% Decides when a server on demand asks to be passivated: after its idle time, or to have its record
 %% erased once it has deleted itself.
+%%
+%% The state of such a server is reset when its handler returns. Its record stays while it has to
+%% remember a reply or has undelivered messages, and for three to four minutes after the last
+%% message that it has received. If it is killed before that, the record is erased after its next
+%% activation.
+%%
+%% A consistent read of an unknown id also stores a record, which is erased at the passivation.
 -module(supervisorring_idleness).
 
 -include("../supervisorring.hrl").

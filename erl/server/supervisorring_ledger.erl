@@ -1,6 +1,10 @@
 %% What a server on demand owes its callers and the store: the open calls, the next write, and the
-%% replies that wait for a write. docs/internals/servers.md has the states and the invariants, and
-%% cnode/worker/server/server_ledger.h is the same for a C++ server.
+%% replies that wait for a write. cnode/worker/server/server_ledger.h is the same for a C++ server,
+%% and has the states of a call and the invariants.
+%%
+%% A saved reply stays on every replica until the next save, or for as long as its idempotency key.
+%% A call that changes nothing saves none, so a large result costs least if a separate cast counts
+%% it.
 -module(supervisorring_ledger).
 
 -include("supervisorring_requests.hrl").
@@ -46,7 +50,7 @@
 -record(job, {from :: from(),
               reply = done :: done | {postponed, Ms :: non_neg_integer()}}).
 
-%% What the store has of a server. docs/internals/servers.md has the format.
+%% What the store has of a server. docs/internals/formats.md has the format.
 -record('$server', {format, version, state, horizon, entries}).
 
 -record(ledger, {requests :: supervisorring_requests:table(),

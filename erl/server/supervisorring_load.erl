@@ -1,5 +1,5 @@
-%% The load reports of a server on demand to its supervisor. docs/internals/servers.md says when
-%% they are sent.
+%% The load reports of a server on demand to its supervisor. cnode/placement/stats/server_loads.h
+%% says when they are sent.
 %%
 %% Invariant: the reminder `load' is set exactly while a report is pending.
 -module(supervisorring_load).

@@ -3,6 +3,7 @@
 %%
 %% While a callback runs, the oldest of them are back in the process's mailbox. So it can receive or
 %% flush them as in a gen_server, for example with demonitor(Ref, [flush]) or Task.await/1.
+%% It sees at most 32 of those that were waiting, and also those that arrive while it runs.
 %%
 %% Invariant: each message is either received by a callback or returned by take/2, once.
 -module(supervisorring_mailbox).

@@ -1,7 +1,10 @@
 %% The timers, messages, receipts and dead letters of an active server, as its next write will leave
-%% them. It executes the operations of docs/internals/messages.md, and the port program's dispatcher
+%% them. It executes the operations of docs/internals/protocol.md, and the port program's dispatcher
 %% decides on them. cnode/worker/server/message_table.h is the same for a C++ server, and gives the
-%% reasons for the limits.
+%% rules for an activation and the reasons for the limits.
+%%
+%% This table also keeps the `$callers' of the handler that has posted a row, in memory only. A job
+%% runs for them if its row is in the same table, as that of a timer is.
 -module(supervisorring_message_table).
 
 -export([load/1, post/3, postpone/1, activate/2, drop_own/1, serve/3, commit/1, is_empty/1]).

@@ -1,11 +1,6 @@
 %% The requests that a server on demand has served, so that a repeat gets the same reply.
-%% cnode/worker/server/request_table.h is the same for a C++ server, and gives the reasons for the
-%% limits.
-%%
-%% Invariants:
-%%   - An entry is either inline, which is in the state's record, or in one side row.
-%%   - A request whose entry has been pruned expires at or before the horizon, so it is refused.
-%%     Only a horizon that is over a minute ahead is taken for the work of a wrong clock.
+%% cnode/worker/server/request_table.h is the same for a C++ server. It has the invariants, and its
+%% source gives the reasons for the limits.
 -module(supervisorring_requests).
 
 -export([load/3, check/4, add/4, forget/2, has/2, find/2, last_expiry/1, horizon/2, take_write/4]).

@@ -1,5 +1,5 @@
-%% The requests that a server on demand gets from other processes and nodes. docs/internals has
-%% their formats in servers.md and messages.md, so the fields must keep their order.
+%% The requests that a server on demand gets from other processes and nodes.
+%% docs/internals/protocol.md has their formats, so the fields must keep their order.
 
 %% A call with an id. The fields have no types, since any node may have sent them.
 -record('$request', {key,

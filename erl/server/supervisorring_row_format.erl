@@ -1,5 +1,5 @@
 %% The stored form of the rows that a server keeps beside its state, and the queries for them.
-%% docs/internals/rows.md has the format, and cnode/worker/rows/row_format.h is its C++ twin.
+%% docs/internals/formats.md has the format, and cnode/worker/rows/row_format.h is its C++ twin.
 -module(supervisorring_row_format).
 
 -export([name/2, key/1, bounds/1, all/0, encode/2, decode/1, cost/2]).

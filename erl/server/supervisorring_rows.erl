@@ -1,8 +1,9 @@
-%% The rows of a server, as its running callback sees them. This runs in the handler.
+%% The rows of a server, as its running callback sees them. This runs in the handler, and
+%% supervisorring_row_table is the front's part.
 %%
 %% The callback's own edits are in the process dictionary until its step is reported. Below them lie
-%% the edits that the front has not saved yet, and then the store. The front is asked first, so an
-%% edit that is saved meanwhile is seen twice, and never missed.
+%% the edits that the front has not saved yet, and then the store. row_read.h and staged_rows.h in
+%% cnode/worker/rows/ are the same for a C++ server, and have the rules.
 -module(supervisorring_rows).
 
 -export([open/3, begin_activation/0, close/0, take_change/0, dry_run/2]).

@@ -3,6 +3,12 @@
 %%
 %% A queue whose first row fails, and is not retried, is left out for the rest of a run. All else is
 %% still delivered.
+%%
+%% The clock moves only while all servers are at rest. The dispatcher sends requests to those that
+%% have reported a job or a write (supervisorring_sandbox_activity), and takes the next due time
+%% from an index (supervisorring_sandbox_agenda). A message to a pid can wake any other active
+%% server, so it also reads the status of their processes at each instant. That takes about 8
+%% reductions for each, whereas a timer takes 1,700. A passivated server costs nothing.
 -module(supervisorring_sandbox_dispatcher).
 
 -include("supervisorring_test.hrl").

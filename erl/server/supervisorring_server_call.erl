@@ -3,6 +3,10 @@
 %%
 %% A request that was sent once and has been answered has no twin on its way, so the child may
 %% forget it (supervisorring_acks). Any other is remembered until it has expired.
+%%
+%% A call to a cached location takes two packets. The caller sets no monitor, because the location
+%% cache of its node has one, and tells it to repeat the call when the instance ends. A C++ caller
+%% uses a monitor and a separate acknowledgement for each call.
 -module(supervisorring_server_call).
 
 -export([call/4, call_in_sandbox/5]).

@@ -1,5 +1,9 @@
 %% What a server on demand logs. A crash gets the report of a gen_server, which Elixir's Logger and
 %% error trackers know.
+%%
+%% The report has the name {Supervisor, Id}, the request, the Logger metadata and `crash_reason'. A
+%% state or request of over 16 KiB is abridged. A death by a link is logged too, without the state.
+%% A server that is stopped while casts wait in its queue logs how many are dropped.
 -module(supervisorring_server_log).
 
 -export([is_abnormal/1, brief_reason/1, crash/5, crash_by_signal/5, status/2]).

@@ -1,8 +1,6 @@
 %% Turns the successive records of one server into what it sends to the store: a large record that
-%% has changed little becomes a delta.
-%%
-%% docs/internals/splices.md has the protocol, and cnode/worker/server/splicer.h is the same for a
-%% C++ server.
+%% has changed little becomes a delta. cnode/worker/server/splicer.h is the same for a C++ server,
+%% and explains the forms of a save.
 -module(supervisorring_splicer).
 
 -export([new/0, save/2, written/2]).

@@ -7,7 +7,8 @@
                 test = none :: none | pid(),
                 owner = none :: none | pid()}). % supervisorring_sandbox_owner
 
-%% A saved timer or message. docs/internals/messages.md has their format.
+%% A saved timer or message. docs/internals/formats.md has their format. In a sandbox, one also has
+%% the note `callers', which no real store ever gets.
 -record(row, {due :: supervisorring_requests:time(),
               number :: pos_integer(),
               id :: {Origin :: binary(), Counter :: pos_integer()},

@@ -1,5 +1,5 @@
 %% The dispatcher's requests for a saved timer or message, as a test makes them. The message table
-%% that executes them is the real one. docs/internals/messages.md has the protocol.
+%% that executes them is the real one. docs/internals/protocol.md has the protocol.
 -module(supervisorring_test_rows).
 
 -include("supervisorring_requests.hrl").

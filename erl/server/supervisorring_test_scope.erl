@@ -4,6 +4,8 @@
 %% it. A process has that of the sandbox that has allowed it, or else inherits that of its parent or
 %% its `$callers'. A callback has the scope of its server alone, so a server of the ring never sees
 %% the sandbox of a caller.
+%%
+%% On a node that has run no test, the search is one lookup of a persistent term.
 -module(supervisorring_test_scope).
 
 -include("../supervisorring.hrl").

@@ -8,6 +8,9 @@
 %%
 %% A gen_server has its name before its start function returns. So the stand-in of a candidate
 %% traces the keeper, and has the new process suspend itself ahead of the first call.
+%%
+%% A child that registers its name by itself is protected only after its start. A C node has no
+%% stand-in, so a call to a candidate's name may exit there.
 -module(supervisorring_stand_in).
 
 -include("../supervisorring.hrl").

@@ -4,6 +4,9 @@
 %% An OTP process is suspended except while the callback runs. During that time a debug function
 %% (sys:install/2) sees who calls it, and the program is told if anybody else did. What is in the
 %% mailbox when the instance is retired goes to its successor.
+%%
+%% In a merge with known histories, the program names conflict_or_migrate or conflict_or_keep of
+%% this module as the function.
 -module(supervisorring_transfer).
 
 -include("../supervisorring.hrl").

@@ -65,7 +65,7 @@ struct CounterHome {
 // The reason with which init fails while CounterHome::starts_fail is set.
 inline constexpr const char* kStartRefused = "refuses_to_start";
 
-// Returns what a server on demand saves, in the format of docs/internals/servers.md.
+// Returns what a server on demand saves, in the format of docs/internals/formats.md.
 inline Term server_record(const Term& state) { return ServerRecord(integer(1), state, {}).term(); }
 
 inline constexpr const char* kJournalRows = "journal";

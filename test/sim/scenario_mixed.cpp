@@ -56,7 +56,7 @@ void Scenario::kill_c_nodes() {
   disturbances_paused_ = were_paused;
 }
 
-// This is the table of guides/reference-cluster.md. REQUIRES: all members run.
+// This is the table of guides/reference/membership.md. REQUIRES: all members run.
 std::optional<std::string> Scenario::find_wrong_voters() {
   const std::ptrdiff_t beams = std::ranges::count_if(names_, is_beam);
   const std::ptrdiff_t size = options_.cluster_size > 0 ? options_.cluster_size : 3;

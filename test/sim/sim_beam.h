@@ -1,9 +1,9 @@
 // A BEAM member: the real port program, and a model of the Erlang shim around it.
 //
 // A plain simulated node stands for the BEAM. One of its processes owns the program, and exchanges
-// orders and inputs with it as docs/internals/port.md says. Others are the relays, the gate and the
-// counters. A stall of the node therefore stops both. The model has no location cache, no casts by
-// id, no C++ children beside the BEAM, and no restart of a supervisor.
+// orders and inputs with it as docs/internals/protocol.md says. Others are the relays, the gate and
+// the counters. A stall of the node therefore stops both. The model has no location cache, no casts
+// by id, no C++ children beside the BEAM, and no restart of a supervisor.
 #pragma once
 
 #include <functional>

@@ -6,6 +6,9 @@
 // The request is {Function, Arguments} of the module `supervisorring`, and the answer is what
 // rpc:call/4 would return. Both are in the external format. A BEAM passes the request to a member
 // that runs that supervisor, if there is one.
+//
+// Such a name can still become an atom through a member that is catching up, or that has an earlier
+// release.
 #pragma once
 
 #include <string>

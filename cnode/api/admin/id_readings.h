@@ -1,4 +1,11 @@
 // The ids that an operator's text can stand for, after the shell has removed its quotes.
+//
+// A text such as -x or ++, or -- as the last word, is an id too. Only one that is also a flag of
+// the command needs -- before it. If no reading matches, `explain` still prints where such a child
+// would run.
+//
+// Commands print ids in the syntax of Erlang. Atoms and UTF-8 binaries appear as text in any
+// script. A list appears as text only if it is within Latin-1, because it may be a list of numbers.
 #pragma once
 
 #include <string>

@@ -3,6 +3,9 @@
 //
 // The BEAM repeats an open request to the next program, which answers `ok`. A program that would
 // lose saved states goes on, and answers {error, Text}.
+//
+// The program flushes its store and sends {halt, 0, <<"reload">>}. The BEAM starts the next one as
+// soon as it has exited.
 #pragma once
 
 #include <cstdint>

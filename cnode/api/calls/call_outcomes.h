@@ -5,7 +5,10 @@
 //   call_outcomes(Supervisor, {Answered, [{EncodedId, Failures, Reason, HasAnswered}]})
 //
 // `Answered` counts the calls to all ids. Ids and reasons come as binaries, so that those of a
-// client do not become atoms of a member.
+// client do not become atoms of a member. The calls of a client count on a member that it asks.
+//
+// A cast counts as a failed call if it comes from a BEAM and the child's node does not take it in
+// time, or if the full mailbox of a C++ child drops it.
 #pragma once
 
 #include "otp/node/node.h"

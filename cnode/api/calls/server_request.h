@@ -1,6 +1,11 @@
 // ServerRequest: the caller's side of one call to a server on demand, through all its repeats. It
-// makes the envelopes of docs/internals/servers.md and reads the replies. Its user finds the
+// makes the envelopes of docs/internals/protocol.md and reads the replies. Its user finds the
 // server. erl/server/supervisorring_server_call.erl is the same on a BEAM.
+//
+// A server refuses a request that expires no later than its horizon
+// (worker/server/request_table.h). A refusal, and the reply to a call with an idempotency key, has
+// {clock, Now, Horizon}, by which a client corrects its own time. The caller sends a refused
+// request again with a later expiry, unless an earlier attempt may have been pruned.
 #pragma once
 
 #include <chrono>

@@ -1,7 +1,18 @@
 // BackupSteps: has all members take a step of a backup or a restore, and takes those of others.
 //
-// docs/internals/backups.md has the protocol. What a step stops goes on by itself after a while, in
-// case the member that has asked for it fails.
+// docs/internals/protocol.md has the messages, and program/cli/restore_command.h the steps of a
+// restore. What a step stops goes on by itself after a while, in case the member that has asked for
+// it fails. For an operator's pause, `quiet` is repeated until every member has its record and no
+// delivery.
+//
+// A backup has to be a consistent cut. Under `keep_all` every member of the view has each
+// acknowledged write, so it is enough to freeze one copy. Under `quorum` a replica may have one
+// member's write, and lack an earlier one of another. So the snapshot takes these steps:
+//   1. A `ping` and a barrier show that nobody is slow.
+//   2. After `hold`, no member acknowledges a write.
+//   3. The member passes another barrier, and freezes its copy (storage/checkpoints/frozen_copy.h).
+//   4. It sends `release`. A hold also ends by itself after a second, so the snapshot is discarded
+//      if that time has passed or the view has changed.
 #pragma once
 
 #include <cstdint>

@@ -5,6 +5,8 @@
 //
 // A restore ends the pause only if a restore has begun it, even one that was interrupted. A second
 // such record, named {'$pause', restore, 0}, says so.
+//
+// `ringnode pause` returns when the handlers that were running have ended.
 #pragma once
 
 #include <optional>

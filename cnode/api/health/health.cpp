@@ -159,6 +159,7 @@ void HealthAssessment::check_disk_space() {
                std::to_string(size / kMiB) + " MiB left; free some space or enlarge it");
 }
 
+// The usage is that of the cgroup without its page cache, and the lowest enclosing limit counts.
 void HealthAssessment::check_memory() {
   const StatusPart memory = status_["resources"]["memory_bytes"];
   const std::int64_t used = memory["used"].number() / kMiB, limit = memory["limit"].number() / kMiB;

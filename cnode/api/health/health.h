@@ -1,5 +1,5 @@
 // The verdict on a node's health. Readiness, the status, the dashboard and the metrics all show
-// what assess_health() returns, and guides/reference-monitoring.md lists its causes.
+// what assess_health() returns, and guides/operate/runbook.md lists its causes.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 // ServerWrite: what a server on demand asks the store to commit, and the terms of its parts.
 //
-//     Record  = Bytes | {base, Bytes} | {splice, Head, Delta}    (docs/internals/splices.md)
+//     Record  = Bytes | {base, Bytes} | {splice, Head, Delta}    (worker/server/splicer.h)
 //     Edits   = {Erase :: [Name], Put :: [SideRow]}
 //     SideRow = {Name, Due, Bytes}
 //

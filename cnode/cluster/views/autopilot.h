@@ -8,6 +8,8 @@
 //   - A member whose disk fails gets no vote if a majority would then depend on such disks.
 //   - A C node gets a vote only while the BEAM members that stay remain a quorum without all C
 //     nodes, unless they are too few for that (electorate.h).
+//
+// A voter that has lost its vote is fenced when it returns. It catches up, and then votes again.
 #pragma once
 
 #include "cluster/views/promise.h"

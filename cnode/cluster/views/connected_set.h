@@ -1,6 +1,9 @@
 // connected_set(): which members go on when some of them cannot reach each other.
 //
 // It is a pure function, so all members that have the same reports choose the same set.
+//
+// It prefers a quorum with working disks, and then the members of the last view. With PostgreSQL,
+// the others stop their children, and the chosen members claim them.
 #pragma once
 
 #include <map>

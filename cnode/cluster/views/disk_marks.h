@@ -1,7 +1,9 @@
 // DiskMarks: how far the disk of each voter is known to have come, as the file `marks` has it.
 //
-// No part of a disk's mark ever falls, unless an older copy has replaced one of its files.
-// docs/internals/protocol.md has the format.
+// No part of a disk's mark ever falls, unless an older copy has replaced one of its files. To
+// detect such a copy, another member or a `marks` file must have seen the disk a second or more
+// after the copy was made.
+// docs/internals/formats.md has the format.
 #pragma once
 
 #include <map>

@@ -7,6 +7,9 @@
 //   at most half of the cluster size     all, since the ring needs them
 //   one or two                           as many as there are BEAM members
 //   three or more                        as many as the BEAM members fall short of the cluster size
+//
+// A member under `keep_all` announces no cluster size. While such a member is in the view, C nodes
+// keep their votes.
 #pragma once
 
 #include <map>

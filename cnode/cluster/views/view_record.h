@@ -1,4 +1,7 @@
-// ViewRecord: what a member keeps in the file `views`. docs/internals/protocol.md has the format.
+// ViewRecord: what a member keeps in the file `views`. docs/internals/formats.md has the format.
+//
+// A vote belongs to a replica, which is the random id of a member's data. A copy of the data
+// directory is recognized by the inode and birth time of the file `lock`.
 #pragma once
 
 #include <chrono>

@@ -3,6 +3,9 @@
 // A caller sees `noproc` if a process was gone before its call, and {shutdown, {moved, New}} if a
 // C++ instance was handed off without taking it. It then sends the call again. But a child can also
 // exit with these reasons while it handles the call, and only its supervisor can tell.
+//
+// So the caller first calls supervisorring:may_repeat(Sup, Pid) on the child's node. It fails on
+// `false`, asks again on `not_yet`, and repeats the call on `true` or if that node has gone.
 #pragma once
 
 #include <algorithm>

@@ -1,8 +1,8 @@
 // PortLink: a node's way out when the program lives beside a BEAM, in place of connections.h.
 //
-// Out go orders, which the BEAM carries out; in come inputs. The grammar: docs/internals/port.md.
-// What is sent to a pid or name that is not of this program becomes an order, and so do
-// monitors and calls, which the BEAM answers by their number.
+// Out go orders, which the BEAM carries out; in come inputs. The grammar:
+// docs/internals/protocol.md. What is sent to a pid or name that is not of this program becomes an
+// order, and so do monitors and calls, which the BEAM answers by their number.
 //
 // A process of this program that others see is bound to a process of the BEAM (ProcessTable).
 #pragma once

@@ -3,6 +3,9 @@
 //
 // An item that only a BEAM can measure, such as `memory`, raises {notsup, Item}. In a list of items
 // its value is `undefined`, since observer asks for all of them at once.
+//
+// process_info/1 omits such items. `messages` leaves out a C++ child's timers, and can raise in the
+// same way while a callback runs.
 #pragma once
 
 #include <cstddef>

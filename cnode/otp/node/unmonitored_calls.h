@@ -4,6 +4,12 @@
 // The caller's node has one monitor for all calls to a process. That cannot tell whether a request
 // arrived before the exit. So this node answers `noproc` to one that did not, as it would have
 // answered the caller's monitor. It keeps nothing about such calls.
+//
+// The child gets an ordinary `'$gen_call'`. When the caller's location cache reports its exit, the
+// caller sets a monitor after all. If the `noproc` has not come before the answer to that, the
+// request arrived in time, and the call exits with the child's reason. Legacy nodes and those of
+// release 0.7 do not answer whether they take such calls, so calls to them have their own monitors.
+// So does a call to a node that has been quiet for 20 ms.
 #pragma once
 
 #include "supervisorring/term.h"

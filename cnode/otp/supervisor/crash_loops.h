@@ -5,6 +5,10 @@
 // failure doubles its delay. It is forgotten when it has run for a whole period.
 //
 // Invariant: a child has at most one timer, for its next attempt or for the end of that period.
+//
+// A child's delay also ends when it moves to another node. If it has failed for lack of a module or
+// function that exists by now, as under a code reloader, a call or `ensure_started` restarts it at
+// once.
 #pragma once
 
 #include <cstdint>

@@ -4,6 +4,9 @@
 // take effect at any later time. A repeat that succeeds therefore voids all earlier attempts, so
 // that they cannot bring the child back after its deletion. The attempt travels and is stored in
 // the spec, under a key that OTP and older members ignore.
+//
+// The members remember a void attempt until all of them have been in the view for a minute, and
+// PostgreSQL remembers it for a week.
 #pragma once
 
 #include <cstdint>

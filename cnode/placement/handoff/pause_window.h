@@ -4,6 +4,9 @@
 // callbacks do, it only makes the whole move slow, and a member that leaves runs out of time. So a
 // leaver's window grows if none of its pauses is short, or once it has been at work for a while.
 // It grows only so far that a pause stays below kLongestPause even if it grows in proportion.
+//
+// A member that is drained or leaves pauses 64 children at once, or 128 while the pauses are short.
+// A leaver's window grows up to 1,024.
 #pragma once
 
 #include <algorithm>

@@ -1,3 +1,7 @@
+// An offer times out after 20 s plus the migrate timeout. It is repeated 10 s before that, and a
+// target that is still starting the candidate answers `vacant`, which renews the time. A failed
+// handoff is retried after 200 ms to 30 s. `migrate/3` and `conflict/3` run on the source if that
+// is a BEAM, and otherwise on the target.
 #include "placement/handoff/source.h"
 
 #include <algorithm>

@@ -34,6 +34,10 @@
 //   - While it is `committing`, nobody here knows the holder. No timeout ends that phase, only the
 //     target's answer or its removal from the view.
 //
+// A server with deferred replies is paused for up to half a second at each attempt. One whose
+// deferred calls always overlap uses up its time, and the log names it. A call that arrives just as
+// an idle server is passivated gets only half a second.
+//
 // This is a sans-IO state machine. It appends to the effects that it is given.
 #pragma once
 

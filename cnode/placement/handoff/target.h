@@ -10,6 +10,18 @@
 //   - This member is the holder from the moment it answers `taken`, and gives the same answer when
 //     the commit is repeated.
 //   - Requests wait until `open`, so that they stay behind those that the source has held.
+//
+// In a merge, an instance's history includes its earlier handoffs, and begins anew at a crash of
+// the child or its port program. A C++ class merges by conflict() only between two C nodes.
+//
+// If both sides have saved, both checkpoints are kept until the survivor saves again. Without a
+// conflict function, that of the dropped state is removed. The checkpoint of a child that has
+// crashed before the merge is restored into a temporary instance for the conflict function, which
+// may therefore see a state twice.
+//
+// That restore fails if the child registers a local name, since both instances need it. So does the
+// handoff to a fresh instance that gives a survivor the highest epoch. A child with a checkpoint
+// then restarts from it by itself.
 #pragma once
 
 #include <deque>

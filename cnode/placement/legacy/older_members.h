@@ -3,6 +3,14 @@
 // It plays the target of placement/handoff/protocol.h for them: an offer becomes a call of
 // 'Elixir.Supervisor':start_child/2, and a commit checks that the new instance is still alive.
 // It runs in the child manager's process.
+//
+// There are no views while a legacy member is up. Members then place children by gossip, and ask
+// who runs a child before they start it. They wait up to 8 s for a member that does not answer.
+//
+// A legacy member cannot discard a new instance, so a failed `migrate/3` drops the state. It has no
+// gate, so a call can find the new instance without its state. It also keeps a child that it was
+// given by a member with an outdated ring. So it is checked 3 s and 33 s after a ring change, and
+// sent `sync_children` if it runs another member's child.
 #pragma once
 
 #include <memory>

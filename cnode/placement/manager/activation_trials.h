@@ -3,6 +3,10 @@
 // A passivated server depends on its new owner, which may lack the module or have an older version
 // of it. So servers are handed off until that owner has started one, and again once it has failed
 // to. A failed handoff leaves the server at its source.
+//
+// A C++ instance is also handed off, and not passivated, if it has a timer, a monitor, a group or a
+// slow `setup`, or has contacted another process. If a handoff fails while its member is stopping,
+// the server is passivated after all.
 #pragma once
 
 #include <unordered_map>

@@ -1,3 +1,6 @@
+// A declaration names the last view that has concerned the supervisor. Its last message also lists
+// the children of any owner that the sender has deleted in the last two seconds. A terminated child
+// counts as held for two seconds, because `delete_child` often follows.
 #include "placement/manager/directory.h"
 
 #include <utility>

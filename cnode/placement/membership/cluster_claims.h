@@ -2,6 +2,8 @@
 //
 // Every member claims a cluster in its hello, and announces each change. This class keeps and
 // compares the claims. ClusterMerge (cluster_merge.h) moves a member to an older cluster.
+//
+// Members of different clusters share gossip, but neither views nor data, until they merge.
 #pragma once
 
 #include <map>

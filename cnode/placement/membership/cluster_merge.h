@@ -11,6 +11,10 @@
 //   - It erases its records only when all have committed in the older cluster, and are on the disk
 //     of the member that has taken them.
 //
+// A cluster's id, which is `cluster` in the status, records when it was founded. While the older
+// cluster has no quorum, the two stay apart and log a warning. For up to a minute, the older one
+// activates no id whose state may be on its way.
+//
 // There is one for each node. It runs in the peer process.
 #pragma once
 

@@ -4,6 +4,9 @@
 // With `join: :connected` they are its join targets, as if a name server had listed them
 // (Membership::looked_up). Otherwise it only warns of those that run one of its supervisors.
 //
+// Hidden members are no join targets. A node that joins by a list stores the names of the other
+// members for its next start.
+//
 // There is one for each node, on its thread. The peer process calls it.
 #pragma once
 

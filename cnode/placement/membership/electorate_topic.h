@@ -1,6 +1,14 @@
 // ElectorateTopic: fills the Electorate (cluster/views/electorate.h) from the members' hellos.
 //
 // Under `keep_all` nobody votes, so it announces and records nothing.
+//
+// A C node without a vote still runs children and has a replica, but its disk does not count toward
+// a quorum. When BEAM members stop gracefully or fail one after another, C nodes take their votes
+// until they return. Where all C nodes vote, the ring survives the loss of a minority, or of all C
+// nodes if they do not outnumber the BEAMs.
+//
+// With PostgreSQL, the same rules decide which side is a minority, and a member that has failed
+// counts for up to 30 s more.
 #pragma once
 
 #include "cluster/member/peer_topic.h"

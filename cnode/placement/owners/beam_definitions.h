@@ -4,6 +4,12 @@
 // A C node keeps its definition for as long as a BEAM has it. So it changes as if it were the last
 // node of a rolling deploy, and one node with other code changes nothing. Beside a BEAM, and for a
 // supervisor that is defined in C++, this object stays empty.
+//
+// The new definition includes the flags and each dyn_child_handler. A static child that does not
+// start with its changed spec runs on with the old one, and the change is retried.
+//
+// During a deploy, a changed static child has the spec of the node that it runs on. A legacy node
+// uses the spec of the BEAM node that hands it the child.
 #pragma once
 
 #include <map>

@@ -121,6 +121,10 @@ bool ServerFailures::crash_often(Instant now) const {
   return crashes >= kFewestBadRequests && 100 * crashes >= kLowestCrashPercent * (crashes + others);
 }
 
+// A server that has a saved state, or for which the member lacks the capacity or the module, counts
+// for a minute after one failure, or until it is activated or deleted. It does not count if another
+// member could load the state. Ids without a saved state count once ten of them have raised in that
+// minute, or one has failed ten times in a row.
 ServerFailures::Finding ServerFailures::activations(Instant now) const {
   Finding finding{"activation", "cannot activate", unstarted_.remembered(now)};
   const bool has_certain_failure = !finding.failures.empty();
@@ -132,6 +136,8 @@ ServerFailures::Finding ServerFailures::activations(Instant now) const {
   return finding;
 }
 
+// Crashes count if, in the last 30 to 60 s, ten requests to three or more ids have crashed, and
+// they are an estimated 5% of the supervisor's requests here. Otherwise one id needs ten in a row.
 ServerFailures::Finding ServerFailures::crashes(Instant now) const {
   Finding finding{"crash", "crashed", {}};
   if (crash_often(now)) finding.failures = crashed_.remembered(now);

@@ -41,6 +41,7 @@ ServerLoads::Load ServerLoads::Load::without_expired(Instant now) const {
   return load;
 }
 
+// A load can be two seconds old. A suspended C++ coroutine counts as a callback that still runs.
 ServerLoads::State ServerLoads::Load::state() const {
   if (report.running_ms >= kCallerPatienceMs) return State::stuck;
   if (behind_since && reported_at - *behind_since >= kBacklogLasts) return State::backlog;

@@ -1,7 +1,13 @@
 // ServerLoads: which servers of one supervisor on this member are slow, stuck or have a queue.
 //
-// Nothing polls the servers. One that has a queue or a long callback reports each second, and the
-// others send nothing (docs/internals/servers.md). A server's load is
+// Nothing polls the servers, so an idle one stays in hibernation. One that has a queue or a long
+// callback reports each second, and the others send nothing. On a BEAM, one that only owes deferred
+// replies reports less often. A report of crashes also has the last reason, and the number of
+// requests that have succeeded since the previous such report. server_failures.h uses both.
+//
+// An Erlang front notices a long callback by the timeout of its `receive`. A C++ front hears of a
+// suspended handler from its strand, and of a blocked thread from worker/child/stuck_callbacks.h,
+// up to a second late. A server's load is
 //
 //   #{id => Text, state => ok | slow | backlog | stuck,
 //     queued => Count,       the calls, casts and messages that wait for the handler

@@ -5,6 +5,8 @@
 // member has the database, nothing moves.
 //
 // It also reports strangers: nodes that have a lease in the schema, and are not in the ring.
+//
+// The log and the status, as `SHARED SCHEMA`, name a stranger after 8 s.
 #pragma once
 
 #include <map>

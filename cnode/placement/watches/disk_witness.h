@@ -4,6 +4,8 @@
 // store these marks and repeat them in their hellos. So a member hears what another one knows of
 // its disk before it gets any data from it, or promises a view with it. If the ring
 // has served without such writes by then, the member reports their loss.
+//
+// A member that has started below its mark draws a new replica id.
 #pragma once
 
 #include "cluster/views/disk_marks.h"

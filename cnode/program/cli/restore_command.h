@@ -1,4 +1,22 @@
-// `ringnode restore`. docs/internals/backups.md has its steps.
+// `ringnode restore`. It sends one member the requests of api/data/backup.h, and that member has
+// the others take the steps of api/data/backup_steps.h:
+//
+//   1. The member sets the pause of api/data/delivery_pause.h, and after `pause` all members
+//      abandon their deliveries.
+//   2. With --exact, `stop_servers` and step 3 end all running handlers. The states are imported,
+//      and then the child specs.
+//   3. `settle` is repeated until a new view is active and no instance with a replaced state is
+//      left.
+//   4. With --exact, a list of the keys shows what the backup lacks. Such children are deleted.
+//      Such states, also damaged ones, are overwritten by a version without a value, which fences
+//      their holders, and step 3 is repeated.
+//   5. `resume` follows, and the pause ends unless it is an operator's. `start` is repeated until
+//      no child waits for its start.
+//
+// Without --overwrite, a record is skipped if the store has one under its key, unless that is a
+// blank record (storage/interface/blank_record.h).
+//
+// Other servers do not wait while the rows of one are restored.
 #pragma once
 
 #include <iosfwd>

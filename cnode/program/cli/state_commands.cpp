@@ -112,6 +112,7 @@ Result<std::string> export_line(const AdminOptions& options, const Term& supervi
   return *saved ? json_line(id, **saved, *rows) : std::string();
 }
 
+// `side_rows` counts the records that are stored beside the state, such as timers and messages.
 void print_saved(BytesView bytes, std::size_t side_rows, std::ostream& out) {
   out << "bytes     " << bytes.size() << "\nside rows " << side_rows << '\n';
   const Result<Term> state = decode_whole(bytes);

@@ -1,4 +1,8 @@
 // Compares the configured store and policy with those that a data directory has used before.
+//
+// A node that has used PostgreSQL and now has no URL exits with status 5. After any other change it
+// serves calls, warns, and has an entry of `unserved` in its status. A node that gets a new data
+// directory at each start cannot notice any change.
 #pragma once
 
 #include "program/files/kept_ring.h"

@@ -2,6 +2,15 @@
 //
 // A BEAM needs its settings before it has a port program, so erl/base/supervisorring_typed.erl has
 // the same rules. The tests of both read test/golden/typed_values.txt.
+//
+// White space, a byte order mark and one pair of quotes around a value are ignored. A boolean is
+// true, yes, on or 1, or their opposites, and a flag takes one as in --sync=false. A blank value
+// leaves the default of a setting, of a flag such as --exact=, and of an option of a supervisor,
+// call or timer. A blank --allow or --operators is refused, and a blank supervisor or id never
+// stands for all.
+//
+// Cookie, TLS option and certificate files may have Windows line ends and a byte order mark, but
+// must not be UTF-16. As in OTP, spaces on the cookie's line belong to the cookie.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,12 @@
 // system.h for macOS, from POSIX calls wherever possible, so that it also runs on Linux.
+//
+// macOS is only for development, because a node has less protection there:
+// - A save does not flush the drive's cache, so a power failure can lose or damage data.
+// - A port program that hangs can outlive a killed BEAM, and keeps its data directory locked.
+// - On an overloaded machine, a silent port program is replaced sooner, also while it transfers a
+//   large message (erl/port/supervisorring_os_process.erl).
+// - A program that a worker starts can inherit a socket that is being opened at that moment.
+// - Health does not watch file descriptors, and a C node reports its memory as 0.
 #include "program/system/system.h"
 
 #ifndef SR_LINUX

@@ -1,5 +1,8 @@
 // How many side rows get into one write: they go into a draft page by page, at the pace of the
 // disk, and the other members fetch that before the write is made.
+//
+// An activation and `delete_rows` can change all rows of a server at once. Other servers do not
+// wait for such a *long write*. The pieces of an imported record go into a draft too.
 #pragma once
 
 #include <functional>

@@ -4,6 +4,14 @@
 // which of them each instance here is based. Requests wait in read_queue.h, backup.h exports, and
 // importer.h imports.
 //
+// Under `quorum` a local read may be stale. So a new holder, a deletion, a scan and a backup first
+// pass a barrier (storage/embedded/outbox.h). A new holder also *claims* the versions of earlier
+// views. It writes them again with the first epoch of its view, so that a late write of a fenced
+// instance loses. Real writes have a higher epoch, so a claim on a stale copy is harmless, and
+// claim and barrier share one round. A server on demand without a state claims nothing. A late
+// write can create a part that has no claim. If that is a server's record, the server starts again
+// from it.
+//
 // Invariants:
 //   - Where this member may lag, an instance reads or writes only after a barrier has passed that
 //     began when it was the holder. From then on, nobody else writes its records.

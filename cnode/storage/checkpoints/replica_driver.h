@@ -2,6 +2,12 @@
 // the views and the timers, and answers those who wait for it.
 //
 // It runs in the peer process. Requests may come from any process, and answers come in any.
+//
+// A member outside the others' view promises no view until it has synced what they had when it met
+// them. One that has lost its file forgets the voters, so it counts as wiped. If it has set a
+// corrupt file aside (corruption_watch.h), it copies only from a member that was active in a later
+// view. A member of its own last view also qualifies, if that has at least as many changes as the
+// mark of the lost file (cluster/views/disk_marks.h).
 #pragma once
 
 #include <deque>

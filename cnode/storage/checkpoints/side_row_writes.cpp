@@ -14,7 +14,7 @@ namespace supervisorring {
 namespace {
 
 // A power cut must take neither a message that has left, nor the receipt of one that was erased.
-// docs/internals/messages.md has the names of their rows.
+// docs/internals/formats.md has the names of their rows.
 bool is_message_or_receipt(const store::SideRow& row) {
   return row.name.starts_with('m') || row.name.starts_with('i');
 }

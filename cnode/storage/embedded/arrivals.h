@@ -2,6 +2,11 @@
 //
 // Nothing of such a message takes effect before all its rows are here. To the rest of the replica
 // it has only been slow, or was lost.
+//
+// A record with more than a page of rows travels without them. Its source adds a *patch* if it
+// remembers which rows have changed since the receiver's clock (edit_log.h), and the receiver
+// checks that against the digest. Otherwise the receiver fetches the rows that differ (row_pull.h).
+// A member of release 0.7 gets and sends all rows in one message.
 #pragma once
 
 #include <list>

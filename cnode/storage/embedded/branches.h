@@ -1,8 +1,17 @@
 // Branches: the side rows of a Table's versions, and the two means of handling many in pages.
 //
+// No step reads, copies or erases more than a page of side rows (limits.h). The rows of a version
+// lie in one *branch*, and the record's head has their size and digest.
+//
 // A *hold* reads a version's rows as they were, while writes go on. A row that changes meanwhile is
-// first copied to a loose branch. A *draft* is a loose branch that is filled page by page, and that
-// a version then takes over in one step.
+// first copied to a loose branch. Backups, the scrub and the source of a transfer use holds.
+//
+// A *draft* is a loose branch that is filled page by page, and that a version then takes over in
+// one step. Restores, merges, long writes and the receiver of a transfer use drafts. A writer
+// offers a draft to the other members before the write that takes it, so its later writes wait for
+// no transfer.
+//
+// A deletion takes effect at once, and loose_branches.h erases its rows later.
 //
 // Invariants:
 //   - A branch belongs to at most one version, and a new one never gets the name of an old one.

@@ -1,10 +1,22 @@
 // CatchUp: when a replica fetches what it lacks, and from whom.
 //
 // It asks one whole replica at a time, for one page at a time, and only while its disk keeps up.
+// The pages of a far source grow from 256 KiB to 4 MiB. While others write, a first copy pauses
+// between its pages to leave time for the calls, whose rate meanwhile is in
+// docs/internals/measurements.md.
 //
-// A delta reads the records that have changed, and ends only if they change more slowly than they
-// are read. When it does not, a snapshot takes over. That reads each key once, and the changes that
-// arrive meanwhile are replayed onto the keys that it has read (LocalCopy::replay).
+// A *delta* reads the changes that the receiver's clock lacks (history.h). A *snapshot* compares
+// all keys, and any source can continue it. It serves a new replica, or one that is behind the
+// horizon.
+//
+// A delta ends only if the records change more slowly than they are read. So a snapshot takes over
+// when the delta has wasted as many pages as a snapshot would need. Before each page of a snapshot,
+// the receiver applies the writers' changes to the keys that it has already copied, and drops those
+// of later keys (LocalCopy::replay). So it is current after one pass, and holds only the changes
+// that arrive during one page.
+//
+// A supervisor's start_link waits up to 5 s for a first copy. Under `quorum`, a member that falls
+// behind and fetches for over 5 s is fenced until it has caught up.
 #pragma once
 
 #include "storage/embedded/group_commit.h"

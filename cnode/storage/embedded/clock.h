@@ -1,4 +1,5 @@
-// Dots and version vectors.
+// Dots and version vectors. A replica's clock covers all changes that it has, and keeps 16 bytes
+// for each start of a member that has written.
 #pragma once
 
 #include <algorithm>

@@ -1,5 +1,16 @@
 // LocalCopy: one replica's data, and what changes and pages do to it. It knows no peers.
 //
+// A fenced member may return with unacknowledged writes when the tombstones that void them are
+// gone. So a replica stores its *fence*: the ring and the first epoch of the last view with voters
+// in which it was active. When it compares keys with a replica of that ring that is behind its
+// horizon, it treats each key that it lacks as having that epoch as its floor. Whichever of the two
+// finds a version below it writes a deletion. Nothing is deleted if each is behind the other's
+// horizon, because both have then served.
+//
+// Every read verifies its checksums. A background *scrub* reads all records after a start and
+// whenever the horizon moves. Only the scrub notices a missing side row of a server that has lazy
+// ones.
+//
 // Invariants:
 //   - If the clock covers a change, then the record of its key reflects it.
 //   - The clock takes over that of a source only with the last page.

@@ -13,6 +13,16 @@
 //
 // A member may therefore lack a committed write. A barrier passes when a majority has answered a
 // later message and all that it had is here, as with Raft's ReadIndex.
+//
+// Under `keep_all`, a write commits when every member of the view has it in memory. The same holds
+// under `quorum` with `sync: false`, unless a member lags. Two kinds of write then still wait for a
+// quorum's disks: one that puts a message or a receipt, and one that inherits side rows from
+// another writer. So a power cut loses neither a message that has been sent, nor the receipt of one
+// that its sender has erased.
+//
+// When the disks fall too far behind, writes wait for a majority of them under `quorum`, and
+// otherwise for the fastest one. With `sync: false`, a minority that lags delays a save by up to
+// 100 ms, and writes then wait for the disks of a majority until it has caught up.
 #pragma once
 
 #include "cluster/crdt/broken_invariant.h"

@@ -3,6 +3,13 @@
 // A version that a replica has seen and does not have was replaced or deleted. A replica has seen
 // what its own clock covers, or the record's. So two records can be merged one at a time, and a
 // transfer may be interrupted anywhere. These are pure functions.
+//
+// Under `quorum` the version with the highest epoch counts. Under `keep_all` a write replaces only
+// the versions on which its instance is based, so diverged ones stay until they are merged. A
+// deletion under `quorum` and `restore --overwrite` raise the record's floor.
+//
+// A change carries only the side rows that it edits, and applies only to its base version. A
+// replica without that version fetches the record.
 #pragma once
 
 #include <functional>

@@ -1,3 +1,10 @@
+// The head of a large value tells whether that can have a server's mark of deletion, and so does
+// the head of a spliced state. A listing of ids reads only the values that can, which includes
+// those that release 0.7 has written.
+//
+// A server that deletes itself erases the name `k`, which stands for all its own rows. The store
+// then writes a version without a base, which has the other side rows, so no replica needs the
+// erased names.
 #include "storage/embedded/rows.h"
 
 #include <utility>

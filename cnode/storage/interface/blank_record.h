@@ -1,7 +1,12 @@
 // A blank record is what a server on demand saves while it has no state: after it has deleted
-// itself, or when it has only replies to remember. docs/internals/servers.md has the format.
+// itself, or when it has only replies to remember. docs/internals/formats.md has the format.
 //
-// An import takes the place of such a record, unless that would lose a message or a receipt.
+// An import takes the place of such a record, unless that would lose a message or a receipt. A
+// first save at the same time wins against the import. The embedded store ranks that save higher,
+// and PostgreSQL deletes the blank record only if it has not changed.
+//
+// A restore without --overwrite thus skips a server without a state if that has unsent messages, or
+// has received one in the last few minutes.
 #pragma once
 
 #include <span>

@@ -1,4 +1,8 @@
 // DroppedStates: reports each state that a member drops, by a warning, a counter and an event.
+//
+// A child that has no means to carry its state is reported only on these moves:
+//   - It moves between a BEAM process and a C++ child, with neither `migrate` nor a checkpoint.
+//   - It has `migrate`, but moves between C nodes without save_state().
 #pragma once
 
 #include <cstdint>

@@ -2,6 +2,14 @@
 //
 // It has the last good answer of each get_all/0, and the changes that were announced since that
 // call began. The functions run on any BEAM that has the modules.
+//
+// Members call get_all/0 every ten seconds, and before they start children after a change of the
+// ring. If it fails or takes more than 5 s, they go on with this list. They then miss changes that
+// were made through a legacy node or during a partition.
+//
+// add/1 and del/1 run in the process that has asked for the change. If that process dies first,
+// they run in another one, and so they can run twice. If add/1 fails, the child ends when a node
+// next joins or leaves. If del/1 fails, the child can come back at any time after five seconds.
 #pragma once
 
 #include <string>

@@ -5,6 +5,8 @@
 //   {rows, [SideRow], Checksum, more | last} in the order of their names
 //
 // If `large` comes again before `last`, the record begins anew.
+//
+// For a command of release 0.7, the member joins the pieces itself.
 #pragma once
 
 #include <optional>

@@ -1,3 +1,5 @@
+// If the checksum of the rows or the seal of the head is wrong, the record is damaged. Damage on
+// one member's disk also fails the store's own checksums, and is repaired from another member.
 #include "storage/interface/spliced_state.h"
 
 #include <algorithm>

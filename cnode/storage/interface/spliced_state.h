@@ -1,7 +1,14 @@
 // The stored form of a large state that changes little. Its value is a small *head* with the latest
-// changes, and its side rows have the base and the earlier deltas.
+// changes, and its side rows have the base and the earlier deltas. docs/internals/formats.md has
+// the format. These are pure functions, which both backends share.
 //
-// docs/internals/splices.md has the format. These are pure functions, which both backends share.
+// Each delta is composed with the latest changes, so a save that changes the same places again
+// writes only the head. When they outgrow the head, they become a row. A new base is due after 256
+// such rows, or when the rows are half as large again as the record.
+//
+// A backend refuses a splice, and with it the whole write, unless it is based on the head that it
+// would replace. Any other write erases the old rows. A backend puts the record together when it
+// reads it, so activations, commands and backups see only whole records.
 #pragma once
 
 #include <cstddef>

@@ -2,6 +2,8 @@
 //
 // So other nodes neither need the library nor take the time to load it. A program that links it
 // statically defines load_libpq() itself.
+//
+// The libpq of the static binary has neither Kerberos nor LDAP.
 #pragma once
 
 #include <libpq-fe.h>

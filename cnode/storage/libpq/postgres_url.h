@@ -1,4 +1,9 @@
 // The URL of a PostgreSQL database, as libpq or Ecto takes it.
+//
+// `ssl=false` leaves `sslmode` as it is, which by default uses TLS if the server has it.
+// `socket_dir` names the directory of a Unix socket. The log names the parameters of a pool, which
+// are ignored. Those of libpq go to it, except that a member always chooses the primary. Any other
+// parameter stops the start with an error that names it.
 #pragma once
 
 #include <chrono>

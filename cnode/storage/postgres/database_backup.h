@@ -1,6 +1,11 @@
 // DatabaseBackup: exports the states and child specs in PostgreSQL, and imports them.
 //
-// A snapshot and an import in pieces each need the connection `backup` for themselves.
+// A snapshot and an import in pieces each need the connection `backup` for themselves. All pages of
+// a snapshot come from one `repeatable read` transaction. The cursor names it, so a lost connection
+// fails the backup.
+//
+// The pieces of a record go into one transaction. If a backup is using that connection, the record
+// goes whole over the connection for scans, since the member's own has to renew the lease.
 #pragma once
 
 #include <functional>

@@ -2,6 +2,8 @@
 //
 // It has {database, 1, Location, Identity} in the external term format, both as binaries. The
 // location names the hosts, the database and the schema, and the identity counts only there.
+//
+// A node without this file asks the other members.
 #pragma once
 
 #include <string>

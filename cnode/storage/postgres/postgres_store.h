@@ -11,6 +11,13 @@
 //   - A child that has left the supervisor's table is released.
 //   - A deletion names the claim that it ends, so a late one spares what a later holder has saved.
 //   - An instance whose claim is lost is terminated.
+//
+// An activation and `delete_rows` can change all rows of a server at once. Such a long write takes
+// the connection for scans, so that other servers do not wait for it. The child's claim fences it.
+//
+// No epoch repeats after the database has gone back in time. If all members were stopped meanwhile,
+// that relies on the clock of the new server. Updates reuse the space of old rows, unless a long
+// transaction holds back the vacuum.
 #pragma once
 
 #include <unordered_map>

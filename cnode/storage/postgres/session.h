@@ -14,6 +14,10 @@
 //   - Behind a pooler, no setting or lock outlasts its transaction.
 //   - A member whose transactions the server has lost goes on under a new id, without its claims.
 //
+// It moves on from a host that refuses it, hangs or is read-only, and gives up a connection that is
+// silent for 10 s. A write that waits for a locked row fails as in an outage. If the server refuses
+// a statement, its message is logged.
+//
 // It is used on the node's thread only, and owns no socket or clock.
 #pragma once
 

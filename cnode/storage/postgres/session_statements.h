@@ -6,6 +6,16 @@
 //
 // Leases are times of the server's clock, and kFollowClock moves them when that is set. Until then,
 // a member whose own lease seems to have expired does not believe that of another.
+//
+// Setting the clock therefore ends no lease, and prolongs one by at most 5 s. For 5 s after an
+// outage or a restart of the server, only a released claim can be taken. Deleting a child of a dead
+// member fails with `running` during that time.
+//
+// Behind a pooler, a member hears of a new or deleted dynamic child within half a second. The
+// server also plans most statements anew each time, which slows activations more than saves.
+//
+// A `synchronous_commit` of `off` or `local` is raised to `on`, so that a synchronous standby has
+// every acknowledged write.
 #pragma once
 
 namespace supervisorring::postgres {

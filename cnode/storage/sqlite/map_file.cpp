@@ -1,3 +1,5 @@
+// The row `lost` marks a file that has replaced a corrupt one. Its member says so in its hello, and
+// promises no view until it covers the clock of a member that answers {children, intact}.
 #include "storage/sqlite/map_file.h"
 
 #include <algorithm>

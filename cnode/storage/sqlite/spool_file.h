@@ -1,4 +1,7 @@
 // SpoolFile: a store::Spool in a file without a name, which therefore outlives no crash.
+//
+// A backup keeps the old versions of changing states here, in the data directory, once they exceed
+// 32 MiB. The file grows to at most the size of the store.
 #pragma once
 
 #include <sys/types.h>

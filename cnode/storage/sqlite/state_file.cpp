@@ -1,3 +1,13 @@
+// A start migrates a file of an earlier version:
+//   - In version 4, one transaction moves the side rows of long keys to their aliases.
+//   - Versions 2 and 3 lack the journal and the padding, which one transaction adds. No such file
+//     can shrink, so the first start also writes a compact copy, `states.db.new`, and renames it.
+//     Without room for that, the node warns and uses the old file, and its next start tries again.
+//   - Version 1 is migrated in place, in transactions that each move some rows, so a migration that
+//     was killed resumes. The first one raises `user_version`.
+//
+// The column `padding` overwrites one of the places where SQLite would keep deleted bytes
+// (sqlite_purge.h).
 #include "storage/sqlite/state_file.h"
 
 #include <filesystem>

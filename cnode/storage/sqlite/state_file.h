@@ -1,7 +1,21 @@
 // StateFile: the Disk of the embedded store, in the SQLite database `states.db`.
+// docs/internals/formats.md has its tables and versions.
 //
 // The node's thread reads the tables through one connection, and merges them with the index of the
-// journal. A StateWriter writes through another connection.
+// journal, which a start rebuilds. A StateWriter writes through another connection. A read that
+// misses the kernel's cache delays its member, and the others then commit as they do beside any
+// member that lags.
+//
+// No checksum shows a row that a damaged page hides. So a start also checks the definitions of the
+// tables, the index of keys and the write-ahead log (sqlite_log_check.h). A damaged journal makes
+// the file corrupt, as a damaged write-ahead log does. A torn write after a crash does not, and a
+// missing file or log is not reported. A file that is corrupt at a start is set aside, and one that
+// is locked, unwritable or of a newer release is left alone.
+//
+// A read that still fails after two repeats may fail its request, and the whole file is then
+// checked in the background. If storage/checkpoints/corruption_watch.h gives the file up, the
+// program exits with 5, and its next start replaces the file. A BEAM restarts it after some
+// seconds, and its children fail over meanwhile.
 #pragma once
 
 #include <functional>

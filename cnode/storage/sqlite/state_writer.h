@@ -1,9 +1,19 @@
 // StateWriter: the thread that writes `states.db`.
 //
-// A small transaction commits to the journal. One that is large, or that finds the journal full,
-// goes to the tables and takes the journal's rows along. Some seconds after a write, the tables are
-// updated in any case. If a state was deleted or much space is free, a purge follows, which removes
-// the old bytes from both files. Transactions go on between its steps.
+// A change to a table rewrites several pages for each row. So a small transaction only appends its
+// rows and the changed bytes of the header to the journal, which usually costs one page and one
+// sync.
+//
+// One transaction later moves the latest version of each row to the tables, and empties the
+// journal. That happens at 2 MiB, 2,048 different rows or 128 deletions, after ten seconds, and at
+// a graceful stop. A transaction with more than about a page for each row does the same, and goes
+// straight to the tables, so large states are not written twice.
+//
+// A *purge* removes old bytes from both files (sqlite_purge.h). It begins within ten seconds of a
+// deletion, or as soon as writes pause for a second. It also runs after a crash, and when over 2
+// MiB and a quarter of the file are free. It empties the journal, cuts all free pages off the file,
+// and replaces the write-ahead log. Transactions go on between its steps. The key of a deleted
+// state stays in its tombstone, and the file system may keep the blocks that it has got back.
 #pragma once
 
 #include <chrono>

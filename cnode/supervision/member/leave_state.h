@@ -1,4 +1,7 @@
 // LeaveState: the time limit of a member's graceful leave, and its outcome.
+//
+// A member that is dead is taken out by `ringnode remove` instead. Under `quorum`, that command
+// waits until the voters have changed, and warns if they have not within its timeout.
 #pragma once
 
 #include <cstdint>

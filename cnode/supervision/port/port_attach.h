@@ -1,4 +1,4 @@
-// PortAttach: what the BEAM tells the program first. The grammar is in docs/internals/port.md.
+// PortAttach: what the BEAM tells the program first. The grammar is in docs/internals/protocol.md.
 //
 // {attach, Version, Map} is the first input in every life of the program. A supervisor that starts
 // later comes as {supervisor, Supervisor}.

@@ -1,3 +1,5 @@
+// After `bad_state`, the owner records another member as the holder, and calls `activate_for`
+// there.
 #include "supervision/servers/activator.h"
 
 #include <algorithm>

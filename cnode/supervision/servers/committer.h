@@ -27,7 +27,7 @@ class Committer {
   // Answers as Store::commit() does.
   void commit(ProcessContext&, Source, const ChildKey&, Role, const Term& part, Commit,
               Store::Answer);
-  // The same for a server's write, which may be a splice (docs/internals/splices.md).
+  // The same for a server's write, which may be a splice (worker/server/splicer.h).
   void save(ProcessContext&, Source, const ChildKey&, Role, const Term& part, ServerWrite,
             Store::Answer);
   // Answers as Store::read_rows() does.

@@ -38,7 +38,7 @@ class ChildHost {
   virtual void end_start(StartToken) {}
   // The child is a C++ object: calls LocalSup::start_here(), at once or when its name is free.
   virtual void start_native(ProcessContext&, const SupStart&, NativeStart, Role);
-  // Has the BEAM execute a verb of a handoff (docs/internals/port.md).
+  // Has the BEAM execute a verb of a handoff (docs/internals/protocol.md).
   virtual void instruct(const Term& /*id*/, const Term& /*ticket*/, const Term& /*verb*/) {}
   // Kills a candidate that runs elsewhere. `pid` is [] while it starts.
   virtual void discard(const Term& /*id*/, StartToken, const Term& /*pid*/) {}

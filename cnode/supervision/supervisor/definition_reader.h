@@ -3,6 +3,9 @@
 // It asks each BEAM member once for every start of the supervisor there, and BeamDefinitions
 // chooses among the answers. The first definition may also come from the node that --supervisor
 // names, or from another C node. It runs in the process of the global supervisor.
+//
+// A C node reads a legacy member's definition with `get_childspec` from `Sup.GlobalSup`, whose two
+// children have the flags, the specs and the module as their arguments.
 #pragma once
 
 #include <functional>

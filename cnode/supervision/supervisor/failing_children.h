@@ -3,6 +3,13 @@
 // Such a child is in backoff in the supervisor's table (otp/supervisor/crash_loops.h), is being
 // tried again by the child manager, or is quarantined (child_faults.h). Only its owner knows of the
 // first two.
+//
+// By default, calls wait for a child that the child manager tries again. terminate_child stops the
+// attempts until the membership changes.
+//
+// restart_child, terminate_child and delete_child also work on dynamic and quarantined children
+// while no member that can own them is up. delete_child then has to follow a terminate_child on the
+// same node.
 #pragma once
 
 #include "cluster/member/host.h"

@@ -2,6 +2,9 @@
 //
 // Listeners are BEAM modules, which the process `<Sup>.Notifier` calls (supervisorring_listeners).
 // A C node has no such process, so it uses that of a BEAM member.
+//
+// The first BEAM that has that process monitors the child. If the process has gone when the child
+// exits, the C node tells another one.
 #pragma once
 
 #include "cluster/member/peers.h"

@@ -1,3 +1,14 @@
+// A new child takes two steps: its owner starts it, and its spec is stored. The name of a request
+// says which of them the receiver takes:
+//   - add_child starts the child and stores the spec. The caller's member usually sends this.
+//   - start_new_child only starts it, within `max_children`. The caller's member sends this if the
+//     child has a dyn_child_handler or a pin.
+//   - start_child starts it whatever `max_children` is. It comes from a member that hands the child
+//     off, or from OTP. A legacy owner always gets this request.
+//   - add_child_here is as add_child, whoever owns the child. A C node without the class sends it
+//     to a BEAM.
+//   - keep_child stores the spec after a mere start. It is a function of the member, which the
+//     caller's side calls, and no request to a supervisor.
 #include "supervision/supervisor/sup_request.h"
 
 #include <array>

@@ -1,5 +1,8 @@
 // SupRequest: a call to the process `<Sup>`, parsed. OTP's own requests reach the Supervisor as
 // their terms, since it checks their arguments as OTP does.
+//
+// On a C node that does not run the supervisor, a remote supervisor:which_children/1 or
+// count_children/1 reports no children instead of failing, since legacy nodes ask every node.
 #pragma once
 
 #include <cstdint>

@@ -1,10 +1,11 @@
 // ActivationGuard: quarantines a server whose activation kills its node. The dispatcher would
 // otherwise activate it on one member after the other, for as long as a row is due.
 //
-// Such a server cannot mark its rows (suspects.h), so its marks are stored with the faults. At
-// first, the activations for suspects mark only their member, which costs a failover one write for
-// each member. Once a marked member has died, each of them marks its server, and takes turns as a
-// row does.
+// Such a server cannot mark its rows (suspects.h), so its marks are stored with the faults
+// (docs/internals/formats.md). At first, the activations for suspects mark only their member, which
+// costs a failover one write for each member. Once a marked member has died, each of them marks its
+// server, and takes turns as a row does. The third mark that counts quarantines the server. Marks
+// expire after ten minutes.
 //
 // Invariants:
 // 1. A mark counts only when the run of the member that it names has ended.

@@ -1,7 +1,18 @@
 // Delivery: the dispatcher's work on one queue whose first row is due. It is the base of
-// TimerFiring, MessageDelivery and ReceiptCheck. docs/internals/messages.md has their invariants.
+// TimerFiring, MessageDelivery and ReceiptCheck.
 //
 // Every step is guarded, so a delivery may be abandoned, or run beside another one for its queue.
+// worker/server/table_request.h defines the guards.
+//
+// Invariants:
+//   1. A message leaves its sender's table only when its target has saved the receipt.
+//   2. A delivery expires a minute after the start of a write that found the message at its sender.
+//      So a fenced sender delivers nothing.
+//   3. A receipt stays while the store has a message that it covers, and until all deliveries of
+//      that message have expired.
+//   4. A timer's row is erased or moved by the write that has its effect.
+//   5. Nothing is delivered during a restore. A message could otherwise create its target, which
+//      the restore would then skip.
 #pragma once
 
 #include <cstddef>

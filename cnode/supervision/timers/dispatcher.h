@@ -1,9 +1,19 @@
 // Dispatcher: fires the timers and delivers the messages of this member's servers, in every
-// language and on every backend. docs/internals/messages.md has the protocol.
+// language and on every backend. docs/internals/protocol.md has its requests.
 //
 // A hint from a commit or from the index (due_scanner.h) sets an alarm for a server. The dispatcher
 // then wakes it: it activates the server, lists its due queues, and runs a delivery (delivery.h)
-// for each. It keeps nothing that it could not lose, and has no process until the first hint.
+// for each. It keeps nothing that it could not lose, so two dispatchers may serve one server, and
+// any may die. It has no process until the first hint.
+//
+// The servers of a member share the following, and target_windows.h and suspects.h add two more:
+//   - A member has up to 20,000 alarms. The rest stays in the index, and the scan skips over a
+//     burst.
+//   - 32 wakeups begin at once. Each counts for 500 ms of activation and 10 ms of handlers, and
+//     every other one goes to the newest alarm.
+//   - Each listing of a sender activates up to 128 targets. Nothing bounds their sum, so that
+//     hanging activations delay no other message. Many senders that fan out at once therefore
+//     compete with calls for the CPU.
 #pragma once
 
 #include <cstddef>

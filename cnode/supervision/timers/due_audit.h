@@ -3,6 +3,9 @@
 //
 // A pass reads the record of each server of this member that has a row in the future, the soonest
 // first. It activates only those that need a change.
+//
+// There is a pass after a step back of the ring's time. Another follows each change of owners, at
+// 200 servers a second.
 #pragma once
 
 #include <cstddef>

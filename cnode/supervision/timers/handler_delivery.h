@@ -1,5 +1,8 @@
 // HandlerDelivery: what the deliveries of timers and of messages share, since both run a handler.
 // That is the marks and turns of suspects (suspects.h), the backoff, and the burial.
+//
+// After the last crash, the guard of the job appends a dead letter in its place. An operator's
+// retry turns that into the timer {'$retry', Source, Id}.
 #pragma once
 
 #include <chrono>

@@ -1,3 +1,4 @@
+// A member that starts learns the earlier steps of the ring's time from the others' readings.
 #include "supervision/timers/member_clocks.h"
 
 #include <algorithm>

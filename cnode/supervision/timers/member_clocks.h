@@ -1,8 +1,13 @@
 // MemberClocks: compares the members' clocks, and sets the ring's time (otp/node/ring_time.h).
+// docs/internals/protocol.md has the messages.
 //
-// The clock with which the most others agree counts. Among equals, one that has counted so far
-// wins, and then the earliest. A member whose own clock differs from it goes by that one instead.
-// docs/internals/clocks.md has the messages and the consequences.
+// The clock with which the most others agree within two seconds counts. Among equals, one that has
+// counted so far wins, and then the earliest. A member whose own clock differs from it goes by that
+// one instead. So a minority of wrong clocks changes no stored time.
+//
+// A *step* is a jump of the ring's time itself. row_times.h says what it does to timers and
+// messages, and worker/server/request_table.h what it does to remembered replies. clocks_SUITE and
+// test/sim/scenario_clocks.cpp check both.
 #pragma once
 
 #include <cstddef>

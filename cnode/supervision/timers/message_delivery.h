@@ -1,5 +1,13 @@
 // MessageDelivery: offers a batch of one sender's messages to their target, in their order. Then it
 // erases those that have been handled, and postpones or buries the first one that has not.
+//
+// The messages are confirmed by `has` at the sender, run under `next` at the target, and are erased
+// at the sender under `delivered`. So a transfer between busy servers takes two writes. If the
+// target has been passivated meanwhile, it is activated up to three more times before the messages
+// wait.
+//
+// An unavailable target is tried again at least every 30 s. A message that has arrived can be
+// listed as pending for another half second, until its erasure is written.
 #pragma once
 
 #include "supervision/timers/handler_delivery.h"

@@ -1,4 +1,13 @@
 // The lengths of time for which rows wait, and their due times after the clock has stepped.
+//
+// A timer or message that waits for a duration stores when its wait began, so the steps that a
+// member has seen (clock_history.h) tell how much has elapsed. After a step ahead, a delivery finds
+// that its row is not due yet, and moves it. After a step back, due_audit.h brings rows forward. A
+// wait that seems to begin in the future, at a time that this member has never seen, begins again.
+//
+// A row that release 0.4 has stored lacks the start of its wait. That can be inferred for messages,
+// receipts and retries, and for a periodic timer whose record shows the time of a write. A timer
+// that fires once may have been set with `at`, and keeps its time.
 #pragma once
 
 #include <chrono>

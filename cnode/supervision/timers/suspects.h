@@ -1,8 +1,14 @@
 // Suspects: finds the timer or message that kills its node, at no cost to healthy delivery.
 //
 // A row is a suspect if it was due when a member died or this one started. It gets a saved mark
-// before each attempt, and loses its marks when an attempt returns. With more marks it runs beside
-// fewer other suspects, and at last alone, in a turn that the member of its handler grants.
+// before each attempt, and loses its marks when an attempt returns. A mark stays only if a member
+// or the instance has died since, and not if the instance's member is in the view with the same
+// incarnation.
+//
+// With one mark a row runs as usual, with two beside at most seven other suspects, and with three
+// alone. If that attempt does not return either, the row becomes a dead letter. The member of its
+// handler grants these turns. A shared turn ends after a second and a lone one after a minute, and
+// rows that are no suspects need none.
 #pragma once
 
 #include <cstdint>

@@ -4,6 +4,9 @@
 // seconds, and further deliveries wait here, in their order.
 //
 // Invariant: a delivery waits only while its target has a batch open, whose end lets it go on.
+//
+// Suspects can exceed a window by one batch, and by those that have a turn. Up to 256 deliveries
+// wait for room, and further ones are postponed at their senders.
 #pragma once
 
 #include <cstddef>

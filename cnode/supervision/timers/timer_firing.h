@@ -1,4 +1,8 @@
 // TimerFiring: fires one timer, and then erases it, sets it again or buries it.
+//
+// The handler runs under the guard `has`, in the step that erases the timer or sets its next
+// period. A periodic timer keeps its phase by the clock, so one period after a step of the ring's
+// time can be shorter.
 #pragma once
 
 #include "supervision/timers/handler_delivery.h"

@@ -1,5 +1,15 @@
 // The stored form of the rows that a server keeps beside its state. They are lazy side rows, whose
-// names sort as their keys do. docs/internals/rows.md has the format.
+// names sort as their keys do. docs/internals/formats.md has the format.
+//
+// A row counts as at least 256 bytes. That bounds their number, since a backup file has all rows of
+// a server in one record, and a member of release 0.7 takes them in one message.
+//
+// rows_SUITE checks these invariants:
+//   1. The size in a stored record is that of its stored rows.
+//   2. No row has a later version than its record.
+//   3. A record that is marked as deleted has no rows. What `init` has put waits for the first
+//      state.
+//   4. A record has format 2 exactly while it has rows. Release 0.6 refuses that with `bad_state`.
 #pragma once
 
 #include <optional>

@@ -3,6 +3,15 @@
 //
 // It copies those changes before its first query, since a write may end while it waits. The caller
 // does the asking.
+//
+// A callback thus sees three layers: its own edits (staged_rows.h), those that the front has not
+// saved yet (unsaved_rows.h), and the store. An edit that is saved meanwhile is seen twice, and
+// never missed. A C++ handler does not block for a read, so its server holds all other messages
+// until the answer.
+//
+// The store answers from the version that the instance's next write continues. If that has been
+// replaced, or the store is unavailable, the server ends as after a failed write. A damaged row is
+// repaired from another member, or fails the request.
 #pragma once
 
 #include <cstddef>

@@ -1,8 +1,10 @@
 // StagedRows: what the running handler of a server has put and deleted. A crash drops it, and a
-// step passes it on to the ledger.
+// step passes it on to the ledger, together with a snapshot of the state.
 //
 // The record has the size of all rows, which is limited. So before the step, the server has to read
-// the rows that these changes replace. A broken limit throws GenServer::Exit{not_saved, Text}.
+// the rows that these changes replace. A step beyond the limit thus fails before the front hears of
+// it, and the store never has to refuse a write that other steps share. A broken limit throws
+// GenServer::Exit{not_saved, Text}.
 #pragma once
 
 #include <cstddef>

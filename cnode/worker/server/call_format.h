@@ -1,4 +1,4 @@
-// ServerCall: the request of a call to a server on demand. docs/internals/servers.md has its term.
+// ServerCall: the request of a call to a server on demand. docs/internals/protocol.md has its term.
 #pragma once
 
 #include <optional>

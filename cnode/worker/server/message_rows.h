@@ -1,4 +1,4 @@
-// The side rows in which a server keeps its timers and messages. docs/internals/messages.md has
+// The side rows in which a server keeps its timers and messages. docs/internals/formats.md has
 // their format.
 #pragma once
 

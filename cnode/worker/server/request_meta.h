@@ -1,9 +1,13 @@
 // The small map that a request to a server on demand can carry, such as the context of a trace.
-// erl/calls/supervisorring_meta.erl is the same on a BEAM, and docs/internals/messages.md has the
+// erl/calls/supervisorring_meta.erl is the same on a BEAM, and docs/internals/protocol.md has the
 // formats.
 //
 // A `meta` is that map in the external format, as a binary, or [] if there is none. Only a reader
 // decodes it, so a map that a node cannot decode costs no request.
+//
+// The after_save functions of a callback have the map of its request, and so does a handle_continue
+// on a BEAM. The map is saved with a timer or message, and stays through retries and in a dead
+// letter. It is no part of an idempotency check. Children that are not on demand ignore it.
 #pragma once
 
 #include <cstddef>

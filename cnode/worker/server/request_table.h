@@ -8,6 +8,12 @@
 //   - An entry is either inline or in one side row.
 //   - A request whose entry has been pruned expires at or before the horizon, so it is refused.
 //     Only a horizon that is over a minute ahead is taken for the work of a wrong clock.
+//
+// The ring's time can step (supervision/timers/member_clocks.h). For ten minutes after a step
+// ahead, the server prunes by the earlier time, so a step that is undone by then makes it forget
+// nothing. A horizon that is over a minute ahead is lowered to the present. A call could therefore
+// count twice only if the ring's time was ahead for over ten minutes, or across a restart of all
+// members, and its caller reached no server meanwhile.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,42 @@
-// ServerFront: the front of docs/internals/servers.md for a C++ worker. It runs in the child's
-// process on the node's thread, so it admits, saves and replies while a callback runs.
-// erl/server/supervisorring_front.erl does the same for a module.
+// ServerFront: the *front* of a C++ server on demand. It runs in the child's process on the node's
+// thread and runs no user code, so it admits, saves and replies while a callback runs. Its ledger
+// (server_ledger.h) has the open calls and the next write. The *handler* (server_layer.h) runs the
+// callbacks, and reports each as a *step*.
+//
+// erl/server/supervisorring_front.erl does the same for a module. A server in any language has
+// these states and transitions, which server_conformance_SUITE checks:
+//
+//   activating
+//     -> idle        `activate` returns. A change is saved with the first step.
+//     -> closing     It fails. The supervisor takes over, and may back off.
+//   idle
+//     -> running     A message is queued. The handler gets it, unless it is a late call.
+//     -> running     A write that effects wait for is acknowledged. The handler runs them before
+//                    the next message.
+//     -> closing     The supervisor passivates the server.
+//   running
+//     -> idle        The callback returns. Its state is the last good one, and its replies go to
+//                    the ledger. `continue` leads to running instead, and `stop` to closing.
+//     -> activating  It raises, exits, dies by a link or makes the state too large. Its call and
+//                    the deferred calls fail. A new handler starts from the last good state.
+//     -> activating  A call or cast returns an abnormal `stop`. Its state and reply count, and a
+//                    new handler starts from that state.
+//     -> activating  It returns after deleting its own id. A new handler starts from the initial
+//                    state, which is saved with the reply.
+//     -> activating  The module has a new version, and the state cannot be upgraded in place. The
+//                    message is queued again for a new handler.
+//     -> running     The module is missing, and the handler waits for it. A call is then queued
+//                    again, since it may be late.
+//   idle or running
+//     -> closing     The handler dies a fourth time with no call or cast in between.
+//   closing
+//     -> ended       Everything is saved, and `terminate` runs.
+//   any state
+//     -> ended       A write fails. Its callers retry at the next instance.
+//
+// A handoff that finds deferred calls resumes the server, and calls '$await_replies'. The front
+// replies when it has none left. For kTimeToPause it then answers new calls as `late`, so that they
+// cannot overtake the next pause.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,9 @@
-// ServerLayer: the handler of docs/internals/servers.md for a C++ worker with save_state(). It
-// lives on the worker's strand, and tells the front (server_front.h) what each callback has done.
+// ServerLayer: the handler of a server on demand, for a C++ worker with save_state(). It lives on
+// the worker's strand, and tells the front (server_front.h) what each callback has done.
 // erl/server/supervisorring_handler.erl does the same for a module.
+//
+// After a crash, a new object goes on under the same pid. The crash report is one line with the id,
+// the reason and the request.
 #pragma once
 
 #include <cstdint>

@@ -1,8 +1,32 @@
 // ServerLedger: what a server on demand owes its callers and the store. It has the open calls, the
-// next write, and the replies that wait for a write.
+// next write, and the replies that wait for a write. erl/server/supervisorring_ledger.erl is the
+// same on a BEAM. The caller passes the time.
 //
-// docs/internals/servers.md has the states and the invariants, and
-// erl/server/supervisorring_ledger.erl is the same on a BEAM. The caller passes the time.
+// A call is *queued*, unless the request table has its key, it has expired, or a limit is reached.
+// A repeat of an open call gets the same result. A call is *answered* when its callback replies or
+// fails, and otherwise *deferred*. The reply is *sent* once all steps up to its own are saved.
+//
+// A queued call is answered as `late` if its deadline leaves less time than two handlers and two
+// writes take. Its caller retries if its own deadline has not passed.
+//
+// At most one write is open. It begins as soon as something is unsaved, and the steps that end
+// meanwhile share the next one. Of a large record, it saves only what has changed (splicer.h).
+//
+// Invariants:
+//   1. No reply leaves before the store has every step before it. An answered call waits for no
+//      later callback.
+//   2. A saved state has an entry for each call that it may reflect, until that call can no longer
+//      be repeated. The entry of a deferred call is `reply_lost` until it is answered.
+//   3. A failed callback changes neither the state nor the queue. The instance answers a repeat of
+//      its last 16 unacknowledged failures from memory.
+//   4. The entry of a call lasts as long as those of its inner calls, and theirs as long as the
+//      call can be repeated (inner_replies.h). A call that fails after inner calls gets an entry
+//      too.
+//   5. A server is busy while it has a callback, a task, an open call, a write, a stream or an
+//      awaited answer. Only one that says that it is idle is passivated or evicted
+//      (supervision/servers/evictions.h).
+//   6. The record of a server that has deleted itself is erased only when it has no entry left, and
+//      no message or receipt.
 #pragma once
 
 #include <chrono>

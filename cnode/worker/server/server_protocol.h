@@ -1,5 +1,5 @@
 // The keys and results of calls to servers on demand, and the limits that callers and servers
-// share. docs/internals/servers.md has the formats.
+// share. docs/internals/protocol.md has the formats.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// ServerRecord: what a server on demand saves as its state. docs/internals/servers.md has the
+// ServerRecord: what a server on demand saves as its state. docs/internals/formats.md has the
 // format.
 #pragma once
 

@@ -12,6 +12,8 @@ constexpr std::uint32_t kSplicerPatience = 4, kSplicerRetriesEvery = 16;
 
 }  // namespace
 
+// The first two saves after an activation send the whole record: the first has nothing to compare
+// with, and the second has no head yet.
 ServerWrite::Record Splicer::save(const Term& record) {
   const std::size_t size = record.bytes().size();
   const Term before = std::exchange(record_, size < kLeastBytes ? Term() : record);

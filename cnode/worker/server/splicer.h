@@ -1,8 +1,17 @@
 // Splicer: turns the successive records of one server into what it sends to the store. A large
-// record that has changed little becomes a delta.
+// record that has changed little becomes a delta. Checkpoints are always saved whole.
+// erl/server/supervisorring_splicer.erl is the same on a BEAM.
 //
-// docs/internals/splices.md has the protocol, and erl/server/supervisorring_splicer.erl is the same
-// on a BEAM.
+// It compares each encoded record with the previous one. A delta consists of ranges of the old
+// record and new bytes (otp/util/delta.h), so it stays small when changes lie far apart or shift
+// the rest. A save has one of three forms:
+//
+//   Record                 It is small, is the instance's first, or has changed much.
+//   {base, Record}         It has changed little, and the splicer has no head.
+//   {splice, Head, Delta}  It has changed little since the save that returned Head.
+//
+// docs/internals/protocol.md has the answers. After `needs_whole`, the splicer repeats the write as
+// a base. After four records in a row that have changed much, it compares only every sixteenth.
 #pragma once
 
 #include <cstddef>

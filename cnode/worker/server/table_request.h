@@ -1,5 +1,19 @@
 // The requests to a server's message table (message_table.h), and its listing.
-// docs/internals/messages.md has their terms and their meaning. Each from() throws BadTerm.
+// docs/internals/protocol.md has their terms. Each from() throws BadTerm.
+//
+// They come as calls with a key, so no reply leaves before all that it shows is saved. The
+// operations commit with the job's step or not at all, and `done` follows a write. If the handler
+// postpones its job, the step commits without the operations and the receipt. The supervisor sends
+// `delete` for a server that is removed while it has messages.
+//
+// The guards are these:
+//   - `has` is `stale` unless that row exists.
+//   - `next` is `early` while the receipt is below `Previous`. Otherwise it renews the receipt, and
+//     skips the rest if that had reached `Counter`.
+//   - `delivered` comes only from a server's own member, and gets `done` without a write. The
+//     erasures go with the server's next write, which it makes after 500 ms at the latest, or
+//     before it ends or moves. If a crash loses them, the messages are sent again, and the target
+//     skips them by its receipts.
 #pragma once
 
 #include <cstddef>

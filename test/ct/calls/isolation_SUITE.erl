@@ -1,5 +1,71 @@
 %% A node that hangs, a callback that hangs and a caller that waits harm nobody else. The ring has
-%% the BEAM members a, b and c and the C nodes x and y. docs/internals/isolation.md has the rules.
+%% the BEAM members a, b and c and the C nodes x and y. docs/internals/architecture.md has the
+%% rules.
+%%
+%% These details belong to the rules:
+%%   - Naming the cause of a failed call can add up to 500 ms to its deadline.
+%%   - A call to a server is repeated when its member is declared down. The C++ client instead
+%%     repeats it after 2 s, or after half the time that it has waited.
+%%   - A BEAM caller can still be suspended if its call begins on a congested connection within 20
+%%     ms of the last reply, unless it calls a server whose location is cached.
+%%   - A server that owes deferred replies waits for them outside the limits on concurrent handoffs.
+%%     Other children stay paused while they have open calls, until migrate_timeout_ms, unless the
+%%     caller is a client that misses a ping for a second.
+%%   - When a supervisor starts or stops, the others neither pause nor declare their children again.
+%%     Each member still compares the weights of all its supervisors in memory, so the cost is not
+%%     quite constant.
+%%
+%% On a BEAM, several ids share the following, and none of them can hold it up:
+%%   - The port owner has a process for each call, function, connection and remote monitor, except
+%%     for the dispatcher's calls to local servers, which cannot block. Each congested node, the log
+%%     and telemetry have a queue. A queue drops jobs beyond 100,000, except that of a node, which
+%%     suspends the C++ children that send unasked (cnode/otp/node/beam_backlogs.h).
+%%   - A frame of the port has at most 128 MiB, and 100,000 requests can be pending. Only a program
+%%     that is silent is replaced.
+%%   - Relays and local supervisors only forward. Start functions run in each child's parent
+%%     process, and migrate in its own process. A stopping supervisor waits for each child's
+%%     shutdown, as in OTP.
+%%   - The application loads all its modules when it starts, so a handoff waits for the code server
+%%     only for those of the user.
+%%   - The process of the recovery state only computes rings and updates tables.
+%%   - The gate bounds the held requests of each child and of all, and holds a cast for 30 s.
+%%   - Callers read the table of the location cache, and beyond 100,000 entries ask the gate. The
+%%     cache passes on acknowledgements through a queue for each congested node.
+%%   - One process asks for a diagnosis or probes a node on behalf of all callers. They wait up to
+%%     250 ms for a diagnosis, and never for a probe.
+%%   - A client passes over a member that misses a ping or a timeout, and asks it last from then on.
+%%   - Each listener has a queue, and so have the questions about each node.
+%%   - A GenServerring has a queue for each congested node. Its callbacks run in its process.
+%%   - The two gen_event managers are notified asynchronously. A handler that hangs stops the
+%%     application's other handlers, as in OTP. Listeners get their events from a third manager.
+%%   - The pg scope of the delegates is OTP's process, which a congested connection suspends. Only
+%%     helpers wait for it, and a next instance that misses its delegate there asks the members for
+%%     up to 500 ms. Joining the user's own scope or taking a global name waits as in OTP.
+%%   - A delegate serves one child. If it is suspended on the connection to a hung C node, the next
+%%     instance waits 5 s and starts another, but a global name stays taken until that connection
+%%     closes.
+%%   - A server's replies to calls by id reach a connection through a queue. Casts, and the sends of
+%%     user code, suspend their own process as in OTP.
+%%
+%% In ringnode, they share these (cnode/otp/node/limits.h has the bounds of its connections):
+%%   - Another thread takes the node over if a callback blocks it, and further threads stand in for
+%%     blocked workers.
+%%   - The backlog of a connection suspends the children that send unasked, and a larger one stops
+%%     reading from that peer. Large messages go in fragments.
+%%   - The process table is bounded, and each open call by id takes one process.
+%%   - The log has a thread, and keeps the newest 8,192 lines.
+%%   - Up to 100,000 requests wait in a supervisor's router, each for up to 9 s.
+%%   - At most max_concurrent_starts listed children of a supervisor start at once. If that many
+%%     starts hang, the rest wait.
+%%   - A limited number of a supervisor's children is paused at once, each for up to
+%%     migrate_timeout_ms a step. The rest go on serving.
+%%   - 32 idle servers of a supervisor terminate at once, and each counts for up to 100 ms. Each
+%%     activation lets one more begin.
+%%   - Each request to the store has a deadline, and a server has one write open at a time. Many
+%%     rows go in pages. Only "ringnode displaced --swap", and a change to the messages of a
+%%     supervisor that no member runs, take all rows of a server in one step.
+%%   - The C++ client caches 100,000 locations. Its one thread also runs the callbacks of then(),
+%%     which must not block.
 -module(isolation_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 -include("../../../erl/supervisorring.hrl").

@@ -1,5 +1,10 @@
 %% Routine work, repeated on nodes that stay up, leaves nothing behind. `make uptime' is the long
 %% run. CHEAP and COSTLY are the repetitions of each action, and ACTIONS or STORE selects some.
+%%
+%% A new member grows until its caches and write-ahead logs are full. In `make uptime', ringnode
+%% reaches up to 46 MB of memory, and the logs 21 MB of disk space. OTP 25 loses 72 bytes for each
+%% server that is killed, and for each caller that is killed while it waits, as with any
+%% gen_server:call. OTP 27 does not.
 -module(uptime_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 
@@ -37,7 +42,7 @@ servers(Config) -> stays_level(servers, #{}, Config).
 maintenance(Config) -> stays_level(maintenance, #{}, Config).
 
 %% OTP keeps the names of a client and of a peer for ever, and the ring that of the peer for 30
-%% days. PostgreSQL keeps a row for two days. guides/reference.md states these rates.
+%% days. PostgreSQL keeps a row for two days. guides/reference/limits.md states these rates.
 new_names(Config) ->
     stays_level(new_names, #{atoms => 2, bytes => 2000, {rows, receipts} => 1}, Config).
 

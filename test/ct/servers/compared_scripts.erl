@@ -1,7 +1,7 @@
 %% Makes the seeded scripts of server_oracle_SUITE. A `portable' one also runs in C++.
 %%
-%% They avoid two differences from guides/reference-servers.md: a callback that fails answers no
-%% deferred call first, and in C++ it sends itself nothing.
+%% They avoid two differences from guides/reference/differences-from-otp.md: a callback that fails
+%% answers no deferred call first, and in C++ it sends itself nothing.
 -module(compared_scripts).
 
 -export([script/2]).

@@ -1,5 +1,5 @@
-%% The invariants of docs/internals/servers.md in a ledger alone. The case plays the server, its
-%% callers and the store, so it decides when a write ends.
+%% The invariants of cnode/worker/server/server_ledger.h in a ledger alone. The case plays the
+%% server, its callers and the store, so it decides when a write ends.
 -module(ledger_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 

@@ -1,5 +1,5 @@
-%% The behaviour of docs/internals/rows.md, for each kind of server on each backend and in the
-%% sandbox. ROW_SEEDS is the number of seeds, and a failure names its seed.
+%% The rows beside a state, for each kind of server on each backend and in the sandbox. ROW_SEEDS is
+%% the number of seeds, and a failure names its seed.
 -module(rows_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 

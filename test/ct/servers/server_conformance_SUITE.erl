@@ -1,5 +1,6 @@
-%% The behaviour of docs/internals/servers.md. On each backend, every case runs against an Erlang
-%% module, an Elixir module, a C++ class beside a BEAM and the same class on a C node.
+%% The behaviour of cnode/worker/server/server_front.h and server_ledger.h. On each backend, every
+%% case runs against an Erlang module, an Elixir module, a C++ class beside a BEAM and the same
+%% class on a C node.
 -module(server_conformance_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 

@@ -217,7 +217,7 @@ store(Config, Servers) ->
     Import = fun() -> supervisorring:store({import, Records, true}) end,
     await(fun() -> on(Config, Import) end, {ok, 0}).
 
-%% docs/internals/messages.md has the format of these rows.
+%% docs/internals/formats.md has the format of these rows.
 message(Counter, Target, Amount) ->
     Body = {term_to_binary(add(Amount)), 0, 0},
     {<<$m, Counter:64>>, 1, term_to_binary({1, {message, Target}, {<<"payer">>, Counter}, Body})}.

@@ -1,4 +1,4 @@
-%% The timers and messages of docs/internals/messages.md, on the ring of server_conformance_SUITE:
+%% The timers and messages of cnode/supervision/timers/, on the ring of server_conformance_SUITE:
 %% on each backend, for Erlang, Elixir, C++ beside a BEAM, and C++ on a C node.
 -module(messages_SUITE).
 -include_lib("stdlib/include/assert.hrl").

@@ -1,4 +1,4 @@
-// The terms are those of docs/internals/messages.md, which a server on a BEAM reads too.
+// The terms are those of docs/internals/protocol.md, which a server on a BEAM reads too.
 #include "worker/server/table_request.h"
 
 #include <gtest/gtest.h>

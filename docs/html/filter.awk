@@ -4,7 +4,20 @@
 # In a header each comment becomes documentation; the one at its top belongs to the class that it
 # names ("// Term: …"), else to the file. `// ---- title ----` begins a group of members.
 # In a page each heading gets the anchor that it has on GitHub, and links lead there.
-BEGIN { page = ARGV[1] ~ /\.md$/; name = label(ARGV[1]) }
+BEGIN {
+  "pwd -P" | getline root
+  path = index(ARGV[1], root "/") == 1 ? substr(ARGV[1], length(root) + 2) : ARGV[1]
+  page = path ~ /\.md$/
+  name = label(path)
+
+  # These pages and folders can be linked.
+  while ((getline input <"_build/docs/modules/Doxyfile") > 0) {
+    sub(/^INPUT \+= /, "", input)
+    known[input]
+    if (input ~ /^(guides|docs)\// && sub(/\/[^\/]*$/, "", input)) known[input]
+  }
+  known["README.md"]
+}
 
 page && /^ *```/ { fenced = !fenced; print $1; next }
 page && fenced { print; next }
@@ -17,10 +30,12 @@ page && /^##/ && name == "index" {
 page && /^#/ {
   heading = $0
   sub(/^#+ +/, "", heading)
-  print $0 (name == "index" ? "" : " {#" name (/^# / ? "" : "-" anchor(heading)) "}")
+  suffix = /^# / ? "" : "-" anchor(heading)
+  if (again = seen[suffix]++) suffix = suffix "-" again
+  print $0 (name == "index" ? "" : " {#" name suffix "}")
   next
 }
-page { print links(quoted($0)); next }
+page { print quoted(bold(links(path ~ /^_build/ ? linked_paths($0) : $0))); next }
 
 # ---- headers ----
 /^ *\/\/ NOLINT/ { next }
@@ -58,7 +73,7 @@ function escaped(text,   parts, count, i, result) {
   text = quoted(text)
   count = split(text, parts, "`")
   for (i = 1; i <= count; i++) {
-    if (i % 2 && parts[i] !~ /<code>/) gsub(/[<>@#]/, "\\\\&", parts[i])
+    if (i % 2 && parts[i] !~ /<code>/) gsub(/[<>@#"\\]/, "\\\\&", parts[i])
     result = result (i > 1 ? "`" : "") parts[i]
   }
   return result
@@ -83,26 +98,63 @@ function anchor(heading) {
   return heading
 }
 
-# guides/children.md: children; README.md is the main page, which is called index.
-# The README of an example has the name of its folder.
-function label(file) {
-  if (file ~ /(^|\/)examples\/[a-z_]+\/README\.md$/) sub(/\/README/, "", file)
-  sub(/.*\//, "", file); sub(/\.md$/, "", file)
-  return file == "README" ? "index" : tolower(file)
+# guides/cpp/state.md is cpp_state. README.md is the main page, which is called index.
+function label(file,   parts, count) {
+  if (file == "README.md") return "index"
+  sub(/\.md$/, "", file)
+  count = split(tolower(file), parts, "/")
+  return (count > 1 ? parts[count - 1] "_" : "") parts[count]
 }
 
-function links(text,   before, target, parts, title) {
-  while (match(text, /\[[^][]*\]\([^):]+\)/)) {
-    title = substr(text, RSTART, RLENGTH)
-    target = title
-    sub(/\(.*/, "", title); sub(/.*\]\(/, "", target); sub(/\)$/, "", target)
-    split(target "#", parts, "#")
-    if (target ~ /\.md(#|$)|^#/)
-      title = title "(#" (parts[1] == "" ? name : label(parts[1])) (parts[2] == "" ? "" : "-" parts[2]) ")"
-    else if (substr(text, RSTART - 1, 1) == "!") title = title "(" target ")"
-    else title = substr(title, 2, length(title) - 2)  # a file that is no page
-    before = before substr(text, 1, RSTART - 1) title
+# Returns the path from the root of a file that this page links to.
+function resolve(file,   folder) {
+  if (file == "") return path
+  if (sub(/^\//, "", file)) return file
+  folder = path
+  sub(/[^\/]*$/, "", folder)
+  while (sub(/^\.\.\//, "", file)) sub(/[^\/]*\/$/, "", folder)
+  return folder file
+}
+
+# An API entry names a guide by its path.
+function linked_paths(text) {
+  gsub(/guides\/[a-z\/-]+\.md/, "[&](/&)", text)
+  return text
+}
+
+# Doxygen ignores ** next to code. Bold text and code may go on in the next line.
+function bold(text,   parts, count, i, result) {
+  if (text == "") in_code = 0
+  count = split(text, parts, "`")
+  for (i = 1; i <= count; i++) {
+    if (i > 1) in_code = !in_code
+    while (!in_code && sub(/\*\*/, in_bold ? "</b>" : "<b>", parts[i])) in_bold = !in_bold
+    result = result (i > 1 ? "`" : "") parts[i]
+  }
+  return result
+}
+
+# Doxygen would show the markup in the text of the link with which `text` ends.
+function plain_title(text,   title) {
+  if (!match(text, /\[[^[]*$/)) return text
+  title = substr(text, RSTART)
+  gsub(/`|\*\*/, "", title)
+  return substr(text, 1, RSTART - 1) title
+}
+
+# A link's text may begin on the line before. A file that is no page keeps only that text.
+function links(text,   before, target, parts, file) {
+  while (match(text, /\]\([^):]+\)/)) {
+    before = before substr(text, 1, RSTART - 1)
+    target = substr(text, RSTART + 2, RLENGTH - 3)
     text = substr(text, RSTART + RLENGTH)
+    split(target "#", parts, "#")
+    file = resolve(parts[1])
+    if (file in known)
+      before = plain_title(before) "](#" label(file) (parts[2] == "" ? "" : "-" parts[2]) ")"
+    else if (target ~ /\.(svg|png)$/) before = before "](" target ")"
+    else if (match(before, /\[[^[]*$/))
+      before = substr(before, 1, RSTART - 1) substr(before, RSTART + 1)
   }
   return before text
 }

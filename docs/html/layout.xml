@@ -2,7 +2,7 @@
   <!-- What stands at the left. -->
   <navindex>
     <tab type="mainpage" title="Introduction"/>
-    <tab type="pages" title="Guides"/>
+    <tab type="pages" title="Manual"/>
     <tab type="classlist" title="C++ classes"/>
     <tab type="user" url="@ref supervisorring" title="C++ functions"/>
   </navindex>

@@ -1,7 +1,8 @@
 %% @doc A supervisor whose children are spread over the nodes of a cluster.
 %%
 %% Put `{Supervisorring, name: Counters}' into the supervision tree of every node. The examples here
-%% assume that supervisor, with the tutorial's `Counter' as its child 42.
+%% assume that supervisor, with the `Counter' of guides/supervise/children.md as its child 42.
+%% guides/reference/functions.md has each function's options and errors.
 %% ```
 %% Supervisorring.call(Counters, 42, :increment)  # => 1
 %% GenServer.call({:via, Supervisorring, {Counters, 42}}, :get)  # => 1
@@ -57,7 +58,7 @@
 %% An option of a supervisor. Only `name' is required, and the first of several atoms is the
 %% default. With `persist: false' the supervisor starts empty unless another node runs it.
 %% `on_demand:' names a `Supervisorring.Server' or a C++ class, whose children start with their
-%% first request.
+%% first request. With it, `on_crash_loop:' defaults to `:backoff'.
 
 -type on_start_child() :: {ok, pid() | undefined} | {ok, pid(), Info :: term()}
                         | {error, {already_started, pid()} | already_present | max_children
@@ -370,7 +371,7 @@ bootstrap() -> supervisorring:bootstrap().
 
 %% @doc Hands off all children of this member. It stays up, and gets no children until `undrain/0'
 %% or a restart. Returns `:ok' at once, or an error: `:no_other_member', `:not_up',
-%% `{:legacy_members, nodes}' or `{:not_heard_yet, nodes}'.
+%% `{:only_owner, supervisors}', `{:legacy_members, nodes}' or `{:not_heard_yet, nodes}'.
 %% ```
 %% Supervisorring.drain()  # => {:error, :no_other_member}
 %% '''
@@ -411,8 +412,9 @@ uncordon(Options) -> supervisorring:uncordon(Options).
 -spec leave() -> ok | {error, not_replicated}.
 leave() -> supervisorring:leave().
 
-%% @doc Leaves with options: `:forget' leaves permanently, and `timeout_ms:' overrides
-%% `leave_timeout_ms'.
+%% @doc Leaves with options: `timeout_ms:' overrides `leave_timeout_ms'. `:forget' leaves
+%% permanently, and deletes this node's stored children and states once a member that stays has
+%% them.
 -spec leave([forget | {timeout_ms, non_neg_integer()}] | boolean()) -> ok | {error, not_replicated}.
 leave(Options) -> supervisorring:leave(Options).
 

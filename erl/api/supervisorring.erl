@@ -482,9 +482,10 @@ leave() ->
     leave([]).
 
 %% @doc Leaves the ring gracefully, and returns when the children are handed off. The BEAM keeps
-%% running. `forget' (or `true') leaves permanently, and `{timeout_ms, N}' overrides
-%% `leave_timeout_ms'. After `not_replicated' the node has left, but no member that stays had copied
-%% its checkpoints in time, so its data directory is still needed.
+%% running. `forget' (or `true') leaves permanently, and deletes this node's stored children and
+%% states once a member that stays has them. `{timeout_ms, N}' overrides `leave_timeout_ms'. After
+%% `not_replicated' the node has left, but no member that stays had copied its checkpoints in time,
+%% so its data directory is still needed.
 -spec leave([forget | {timeout_ms, non_neg_integer()}] | boolean()) -> ok | {error, not_replicated}.
 leave(true) -> leave([forget]);
 leave(false) -> leave([]);
@@ -503,7 +504,8 @@ drain() ->
 
 %% @doc Hands off all children of this member, or of `{node, Node}'. It stays up and gets no
 %% children until `undrain' or a restart. `{rate, N}' limits the handoffs per second. The errors are
-%% `{legacy_members, Nodes}', `{not_heard_yet, Nodes}', `no_other_member' and `not_up'.
+%% `{legacy_members, Nodes}', `{not_heard_yet, Nodes}', `{only_owner, Sups}', `no_other_member' and
+%% `not_up'.
 -spec drain([{rate, pos_integer()} | {node, node()}]) -> ok | {error, term()}.
 drain(Options) ->
     supervisorring_member:operate(drain, Options).

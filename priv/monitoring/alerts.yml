@@ -1,4 +1,5 @@
 # Alerts for Prometheus. In prometheus.yml: rule_files: [alerts.yml]
+# guides/operate/runbook.md says what to do for each.
 groups:
   - name: supervisorring
     rules:

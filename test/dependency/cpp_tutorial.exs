@@ -1,8 +1,8 @@
-# Follows guides/getting-started-cpp.md, in the same setting as readme.exs.
+# Follows guides/start/getting-started-cpp.md, in the same setting as readme.exs.
 Code.require_file("terminal.exs", __DIR__)
 import ExUnit.Assertions
 
-blocks = Terminal.blocks("guides/getting-started-cpp.md")
+blocks = Terminal.blocks("guides/start/getting-started-cpp.md")
 File.mkdir!("counters")
 File.cd!("counters")
 

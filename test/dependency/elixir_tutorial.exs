@@ -1,9 +1,9 @@
-# Follows guides/getting-started-elixir.md, in the same setting as readme.exs.
+# Follows guides/start/getting-started-elixir.md, in the same setting as readme.exs.
 Code.require_file("terminal.exs", __DIR__)
 import ExUnit.Assertions
 
 [new, dependency, config, server, tree, test, nodes, count, node4, ready] =
-  Enum.map(Terminal.blocks("guides/getting-started-elixir.md"), &List.last/1)
+  Enum.map(Terminal.blocks("guides/start/getting-started-elixir.md"), &List.last/1)
 
 Terminal.run(new)
 File.cd!("my_app")

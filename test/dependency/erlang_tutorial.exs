@@ -1,9 +1,9 @@
-# Follows guides/getting-started-erlang.md, in the same setting as readme.exs.
+# Follows guides/start/getting-started-erlang.md, in the same setting as readme.exs.
 Code.require_file("terminal.exs", __DIR__)
 import ExUnit.Assertions
 
 {files, [new, eunit, nodes, ready, count, release]} =
-  Terminal.blocks("guides/getting-started-erlang.md")
+  Terminal.blocks("guides/start/getting-started-erlang.md")
   |> Enum.map(&List.last/1)
   |> Enum.split_with(&String.starts_with?(&1, "%% "))
 

@@ -7,26 +7,28 @@ import ExUnit.Assertions
 # Only `make demo` and `make test` are left out.
 [
   ["sh", "make demo" <> _],
+  ["elixir mix", dependency],
+  ["elixir config", config],
   ["elixir", counters],
   ["cpp", counter_class],
   ["sh", counter_node],
-  ["elixir", pages],
-  ["elixir mix", dependency],
-  ["elixir config", config]
+  ["elixir", pages]
 ] = Terminal.blocks("README.md")
 
-[iex] = Regex.run(~r/iex --name [^`]+/, File.read!(Path.join(__DIR__, "../../README.md")))
+readme = File.read!(Path.join(__DIR__, "../../README.md"))
+[iex] = Regex.run(~r/iex --name [^`]+/, readme)
+[compilers] = Regex.run(~r/compilers: [^`]+/, readme)
 [_, server, tree, call] = Regex.run(~r/(.*^end\n)\n(.*)^(Supervisorring.call.*)/ms, pages)
 
 # The guides continue with the README's Page.
 [["cpp", page_class], ["sh", page_node], _release, _c_node] =
-  Enum.take(Terminal.blocks("guides/cpp-workers.md"), -4)
+  Enum.take(Terminal.blocks("guides/cpp/cpp-workers.md"), -4)
 
 [["elixir config", production], _bootstrap, ["sh", release], ["sh", job]] =
-  Terminal.blocks("guides/deploying.md")
+  Terminal.blocks("guides/operate/deploying.md")
 
 assert String.starts_with?(production, String.trim(config) <> ",\n  bootstrap: ")
-[["elixir", classic] | _] = Terminal.blocks("guides/migrating.md")
+[["elixir", classic] | _] = Terminal.blocks("guides/migrate/migrating.md")
 
 # elixir_tutorial.exs continues here, in the project that it has made.
 if not File.exists?("mix.exs") do
@@ -49,15 +51,21 @@ promised = &List.last(Regex.run(~r/# => (.*)/, &1))
 assert Terminal.type(dev1, counters) == promised.(counters)
 
 # A counter moves to the C node with its value, and comes back when that node leaves.
-File.write!("counter.cpp", counter_class)
+Terminal.edit("mix.exs", ~r/deps: deps\(\)/, compilers <> ", deps: deps()")
+File.mkdir!("c_src")
+File.write!("c_src/counter.cpp", counter_class)
 cpp1 = Terminal.open(counter_node)
 Terminal.await(cpp1, "listens on")
 owner = ":supervisorring.find(Counters, :rain)"
 reads_21_on = &~s[#{owner} == :"#{&1}@127.0.0.1" and GenServer.call({:rain, #{owner}}, :get) == 21]
 Terminal.eventually(dev1, reads_21_on.("cpp1"))
-Terminal.run("ringnode leave --name cpp1@127.0.0.1")
+Terminal.run("_build/dev/lib/supervisorring/priv/ringnode leave --name cpp1@127.0.0.1")
 Terminal.await(cpp1, :exit)
 Terminal.eventually(dev1, reads_21_on.("dev1"))
+
+# Each further environment would compile the class again. The guide builds its own by hand.
+File.rm_rf!("c_src")
+Terminal.run("make -C ../supervisorring install")
 
 # The servers, and the C node beside them
 assert Terminal.type(dev1, pages) == promised.(pages)
@@ -119,7 +127,7 @@ assert Terminal.type(second, "Enum.count(NanoRing.all())") == "2"
 assert File.ls!("data") == ["app1"]
 
 # The same release with the steps for TLS
-operations = Enum.map(Terminal.blocks("guides/operations.md"), &List.last/1)
+operations = Enum.map(Terminal.blocks("guides/operate/operations.md"), &List.last/1)
 File.cd!("../../../..")
 
 [options, applications, variable] =

@@ -1,4 +1,4 @@
-# Follows guides/cpp-workers.md with the package, and then tries the other kinds of project.
+# Follows guides/cpp/cpp-workers.md with the package, and then tries the other kinds of project.
 # workers.sh starts it, in a folder that has the package as `supervisorring`.
 Code.require_file("terminal.exs", __DIR__)
 ExUnit.start(timeout: 900_000, seed: 0, trace: true, exclude: Enum.map(System.argv(), &:"#{&1}"))
@@ -16,11 +16,13 @@ defmodule WorkersTest do
   end
 
   test "a Mix project lives through edits, mistakes, reloads and a moved release" do
-    [[_, project], [_, seats], [_, calls] | _] = guide = Terminal.blocks("guides/cpp-workers.md")
+    guide = Terminal.blocks("guides/cpp/cpp-workers.md")
+    [[_, project], [_, seats], [_, calls] | _] = guide
     new_project("my_app --sup", @dependency)
     File.cd!("my_app")
     edit("mix.exs", ~r/def project do.*?\n  end/s, project)
-    write("config/runtime.exs", List.last(List.last(Terminal.blocks("README.md"))))
+    [_, config] = Enum.find(Terminal.blocks("README.md"), &(hd(&1) == "elixir config"))
+    write("config/runtime.exs", config)
     write("c_src/seats.cpp", seats)
 
     iex = Terminal.open("iex --name dev1@127.0.0.1 -S mix")
@@ -166,7 +168,7 @@ defmodule WorkersTest do
 
   @tag :once
   test "rebar3 builds a release" do
-    [_, hooks] = Enum.find(Terminal.blocks("guides/reference-cpp.md"), &(hd(&1) == "erlang parse"))
+    [["erlang parse", hooks] | _] = Terminal.blocks("guides/cpp/building.md")
     run("rebar3 new release shop && mkdir shop/_checkouts")
     File.cd!("shop")
     File.ln_s!("#{@home}/supervisorring", "_checkouts/supervisorring")

@@ -47,7 +47,7 @@ an_old_release_and_a_new_one_refuse_each_other(Config) ->
          eventually:eventually(fun() -> length(lines(Refused, "they disagree")) end, 1, 10000)
      end || {N, Site, Ring} <- lists:zip3([1, 2], Sites, lists:reverse(Rings))].
 
-%% As guides/operations.md says it.
+%% As guides/operate/operations.md says it.
 the_upgrade_from_an_old_release_stops_all(Config) ->
     New = lists:last(proplists:get_value(new, Config)),
     {Beams, Program} = ring(here),

@@ -2,12 +2,12 @@
 set(packages ringnode libsupervisorring-dev supervisorring-doc)
 
 # Every installation has them.
+set(man_pages commands.md configuration.md limits.md)
+list(TRANSFORM man_pages PREPEND ${PROJECT_SOURCE_DIR}/guides/reference/)
 execute_process(
-  COMMAND awk -v version=${PROJECT_VERSION} -f ${CMAKE_CURRENT_SOURCE_DIR}/manual.awk
-    ${PROJECT_SOURCE_DIR}/guides/reference.md
+  COMMAND awk -v version=${PROJECT_VERSION} -f ${CMAKE_CURRENT_SOURCE_DIR}/manual.awk ${man_pages}
   COMMAND gzip -9n OUTPUT_FILE ${CMAKE_CURRENT_BINARY_DIR}/ringnode.1.gz COMMAND_ERROR_IS_FATAL ANY)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS
-  manual.awk ${PROJECT_SOURCE_DIR}/guides/reference.md)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS manual.awk ${man_pages})
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/ringnode.1.gz DESTINATION share/man/man1
   COMPONENT ringnode)
 install(FILES completion.bash DESTINATION share/bash-completion/completions RENAME ringnode

@@ -1,15 +1,16 @@
-# The manual page ringnode(1), from guides/reference.md: awk -v version=0.1.0 -f manual.awk PAGE
+# The manual page ringnode(1), from guides/reference: awk -v version=0.1.0 -f manual.awk PAGE...
 #
 # Each row of a table becomes an entry: | what | limit | beyond it |.
 BEGIN {
   print ".TH RINGNODE 1 \"\" \"ringnode " version "\""
+  # Identifiers are not hyphenated. The macros of man go by the register HY when they reset that.
+  print ".nr HY 0\n.nh"
   print ".SH NAME\nringnode \\- a C++ node of an Erlang cluster"
   print ".SH SYNOPSIS\n.B ringnode\n.I command\n[\\fIflag\\fR]..."
   print ".SH DESCRIPTION"
 }
-/^# / { next }
-/^## / { print ".SH " toupper(text(substr($0, 4))); next }
-/^### / { print ".SS " text(substr($0, 5)); next }
+/^# / { print ".SH " toupper(text(substr($0, 3))); next }
+/^##+ / { sub(/^#+ /, ""); print ".SS " text($0); next }
 /^\|[-| ]+\|$/ { next }
 /^\|/ {
   cells = split(substr($0, 3, length($0) - 4), cell, / *\| */)

@@ -2,7 +2,7 @@ defmodule Chaos.Readme do
   @moduledoc "Reads the examples of a checkout's README, so that the tests run what it shows."
 
   # The guide has the README's server in C++.
-  @pages ~w(README.md guides/cpp-workers.md)
+  @pages ~w(README.md guides/cpp/cpp-workers.md)
 
   @doc "Returns the first code block with the language tag that contains the text."
   @spec block(Path.t(), String.t(), String.t()) :: String.t()

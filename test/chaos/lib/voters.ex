@@ -1,6 +1,6 @@
 defmodule Chaos.Voters do
   @moduledoc """
-  Derives who may have a vote, by guides/reference-cluster.md and with a cluster size of 3.
+  Derives who may have a vote, by guides/reference/membership.md and with a cluster size of 3.
   The rules leave open which C nodes vote, so each function returns all possibilities.
   """
   alias Chaos.Member

@@ -1,7 +1,7 @@
 %% Every function of the API, from every kind of member to every kind of owner: a legacy member, a
 %% BEAM with the program beside it, a C node, and a client, which owns nothing.
 %%
-%% The table that comes out stands in guides/reference-libraries.md, line by line.
+%% The table that comes out stands in guides/migrate/migrating.md, line by line.
 %% LEGACY_EBINS=dir:dir runs it with the original software as the legacy member (CONTRIBUTING.md).
 -module(matrix_SUITE).
 -include_lib("stdlib/include/assert.hrl").
@@ -52,7 +52,7 @@ every_function_from_every_member_to_every_owner(Config) ->
     Lines = [lists:flatten(["| ", lists:join(" | ", [lists:join("; ", Names) | Cells]), " |"])
              || {Cells, Names} <- maps:to_list(Alike)],
     ct:pal("~ts", [lists:join($\n, Lines)]),
-    Page = filename:join([ring_cluster:root(), "guides", "reference-libraries.md"]),
+    Page = filename:join([ring_cluster:root(), "guides", "migrate", "migrating.md"]),
     {ok, Guide} = file:read_file(Page),
     ?assertEqual([], [Line || Line <- Lines, string:find(Guide, Line) =:= nomatch]).
 

@@ -1,4 +1,5 @@
-%% Follows guides/adding-a-c-node.md, in a ring of legacy nodes and in one of this application.
+%% Follows guides/supervise/adding-a-c-node.md, in a ring of legacy nodes and in one of this
+%% application.
 -module(c_node_guide_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 
@@ -110,12 +111,12 @@ the_examples_reach_the_c_node_on_every_otp(_Config) ->
         element(2, hd([Point || {At, _} = Point <- Points, At >= Position] ++ Points))
     end,
     [?assertEqual(Cpp, Owner(Page, Format), {Page, Format})
-     || Page <- ["README.md", "guides/adding-a-c-node.md"], Format <- [25, 26]].
+     || Page <- ["README.md", "guides/supervise/adding-a-c-node.md"], Format <- [25, 26]].
 
 %% The guide
 
 blocks(Language) ->
-    {ok, Page} = file:read_file(ring_cluster:root() ++ "/guides/adding-a-c-node.md"),
+    {ok, Page} = file:read_file(ring_cluster:root() ++ "/guides/supervise/adding-a-c-node.md"),
     {match, Blocks} = re:run(Page, ["^```", Language, "\n(.*?)^```"],
                              [global, multiline, dotall, {capture, all_but_first, binary}]),
     lists:append(Blocks).

@@ -54,7 +54,7 @@ a_worker_uses_its_process_freely(Config) ->
 
 thread_sanitizer_reports_only_a_real_race(_Config) ->
     Workers = cpp_workers:compile("test/ct/workers/ordinary_worker.cpp", ["-fsanitize=thread"]),
-    [_, Variables] = runbook_kit:blocks("debugging-cpp.md", "Sanitizers"),
+    [_, Variables] = runbook_kit:blocks("cpp/debugging-cpp.md", "Sanitizers"),
     [#{node := Node} = Beam] = dropin_kit:members(["a"]),
     server_kit:supervise(Beam, [{name, guests}, {on_demand, guest}, {members, native}]),
     Program = ring_cluster:run("x", "/bin/sh",

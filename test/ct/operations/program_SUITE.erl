@@ -4,7 +4,7 @@
 
 -compile([export_all, nowarn_export_all]).
 
-%% The exit statuses, as guides/reference.md lists them.
+%% The exit statuses, as guides/reference/commands.md lists them.
 -define(USAGE, 1).
 -define(NO_EPMD, 3).
 -define(DATA_DIR, 5).

@@ -1,5 +1,5 @@
-%% The commands of guides/runbook.md, with each store. Two BEAMs and a C node share the servers, so
-%% some run in Erlang and some in C++.
+%% The commands of guides/operate/runbook.md, with each store. Two BEAMs and a C node share the
+%% servers, so some run in Erlang and some in C++.
 -module(runbook_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 
@@ -12,13 +12,14 @@
 -define(ORDER, <<"order-17">>).
 -define(OLD, lists:seq(1, 15)).
 -define(NEW, lists:seq(16, 30)).
+-define(PRODUCTION, #{join => connected, partitions => quorum, cluster_size => 3}).
 
 suite() -> [{timetrap, {seconds, 120}}].
 
 all() ->
     [under_quorum, under_keep_all, with_postgres, the_move_to_postgres_fires_no_timer_twice,
      a_member_of_the_last_release_pauses_too, a_stored_pause_opens,
-     the_stored_pause_of_a_restore_opens].
+     the_stored_pause_of_a_restore_opens, a_lost_quorum_is_recovered, a_dead_machine_is_replaced].
 
 init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
@@ -124,7 +125,7 @@ copy_to_staging(Restart) ->
     {0, _} = ringnode("backup ring.backup"),
     {0, _} = ringnode("resume"),
     scripted_kit:await_notes(Mails, 16),
-    [Restore, Resume] = runbook_kit:blocks("runbook.md", "Copy to staging"),
+    [Restore, Resume] = runbook_kit:blocks("operate/runbook.md", "Copy to staging"),
     type(Restore),
     timer:sleep(1500),
     Restart(),
@@ -139,7 +140,7 @@ the_move_to_postgres_fires_no_timer_twice(Config) ->
     Mails = scripted_kit:flag(),
     [run(Id, [{every, mail, 100, [{note, Mails}, {sleep, 50}, {add, 1}]}]) || Id <- ?OLD],
     eventually(fun() -> lists:min(counts(?OLD)) > 0 end, true),
-    [Backup, Restore] = runbook_kit:blocks("postgresql.md", "Move an existing cluster"),
+    [Backup, Restore] = runbook_kit:blocks("operate/postgresql.md", "Move an existing cluster"),
     type(Backup),
     Before = lists:max(counts(?OLD)),
     stop(Members),
@@ -148,6 +149,58 @@ the_move_to_postgres_fires_no_timer_twice(Config) ->
     eventually(fun() -> lists:min(counts(?OLD)) > Before end, true),
     Fired = lists:sum([run(Id, [{cancel, mail}]) || Id <- ?OLD]),
     ?assertEqual(Fired, filelib:file_size(Mails)).
+
+a_lost_quorum_is_recovered(_Config) ->
+    [Backup, Remove, Status] = runbook_kit:blocks("operate/runbook.md",
+                                                  "Recover from a lost quorum"),
+    [Survivor | Lost] = production_ring(),
+    ring_cluster:kill_together(Lost),
+    await_output(Status, "NOT SERVING.*1 of 3 voters is up, which is no quorum"),
+    ?assert(has(type_on_hosts(Backup), "possibly stale")),
+    type_on_hosts(Remove),
+    ?assertEqual([2], add_to_all(Survivor)),
+
+    Second = embedded_kit:start("app7", [Survivor], ?PRODUCTION),
+    Third = embedded_kit:start("app8", [Survivor, Second], ?PRODUCTION),
+    await_output(Status, "health: ok.*the voters app4\\S+ app7\\S+ app8\\S+\n"),
+    ring_cluster:kill_together([Survivor]),
+    ?assertEqual([3], add_to_all(Third)).
+
+a_dead_machine_is_replaced(_Config) ->
+    [Ready, Status, Remove] = runbook_kit:blocks("operate/runbook.md", "Replace a dead machine"),
+    [First, Second, Dead] = production_ring(),
+    ring_cluster:kill_together([Dead]),
+    await_output(Status, "MEMBER DOWN"),
+    ?assertEqual([2], add_to_all(First)),
+
+    New = embedded_kit:start("app7", [First, Second], ?PRODUCTION),
+    await_output(Ready, "^ready"),
+    await_output(Status, "health: ok.*the voters app4\\S+ app5\\S+ app7\\S+\n"),
+    ?assert(has(type_on_hosts(Remove), "removed from the ring already")),
+    ring_cluster:kill_together([Second]),
+    ?assertEqual([3], add_to_all(New)).
+
+%% Three BEAMs with the README's settings. The node appN stands for the page's app@10.0.0.N.
+production_ring() ->
+    Members = embedded_kit:ring(["app4", "app5", "app6"], ?PRODUCTION),
+    [1] = add_to_all(hd(Members)),
+    Members.
+
+add_to_all(Member) -> lists:usort([embedded_kit:call(Member, Id, {add, 1}) || Id <- ?OLD]).
+
+await_output(Block, Pattern) ->
+    eventually(fun() ->
+        Output = type_on_hosts(Block),
+        has(Output, "(?s)" ++ Pattern) orelse Output
+    end, true).
+
+type_on_hosts(Block) ->
+    Local = re:replace(Block, "app@10.0.0.(\\d)", "app\\1@127.0.0.1", [global, {return, list}]),
+    lists:map(fun("ringnode " ++ Line) ->
+        {0, Output} = ring_cluster:command(words(Line) ++
+                                           ["--cookie-file", ring_cluster:cookie_file()]),
+        Output
+    end, string:lexemes(Local, "\n")).
 
 a_member_of_the_last_release_pauses_too(_Config) -> release_kit:with_last(fun pause_beside/1).
 
@@ -213,7 +266,7 @@ start_child(Id, Restart) ->
 
 child(Id, Request) -> on_a(fun() -> supervisorring:call(games, Id, Request, 30000) end).
 
-follow(Heading) -> lists:map(fun type/1, runbook_kit:blocks("runbook.md", Heading)).
+follow(Heading) -> lists:map(fun type/1, runbook_kit:blocks("operate/runbook.md", Heading)).
 
 type(Block) ->
     lists:map(fun("ringnode " ++ Line) ->
@@ -221,8 +274,10 @@ type(Block) ->
         Output
     end, string:lexemes(Block, "\n")).
 
-ringnode(Line) ->
-    ring_cluster:command(node_name("a"), [case lists:suffix(".backup", Word) of
-                                              true -> filename:join(get(directory), Word);
-                                              false -> Word
-                                          end || Word <- string:lexemes(Line, " ")]).
+ringnode(Line) -> ring_cluster:command(node_name("a"), words(Line)).
+
+words(Line) ->
+    [case lists:suffix(".backup", Word) of
+         true -> filename:join(get(directory), Word);
+         false -> Word
+     end || Word <- string:lexemes(Line, " ")].

@@ -55,7 +55,7 @@ stop(Config) -> compare(stop, Config).
 supervisor(Config) -> compare(supervisor, Config).
 node_failure(Config) -> compare(node_failure, Config).
 
-%% guides/reference-cpp.md describes these.
+%% guides/reference/differences-from-otp.md describes these.
 differences(sys, _Kind) ->
     [{What, {error, {notsup, What}}}
      || What <- [replace_state, statistics, log, log_to_file, trace, install]];

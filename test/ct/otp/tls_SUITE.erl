@@ -206,7 +206,7 @@ the_runbook_replaces_the_authority(Config) ->
          connects(Beam, ?NODE),
          {_, Said} = ring_cluster:command(Node, ["status", "--tls", OfProgram]),
          ?assertMatch({match, _}, re:run(Said, "the node is no member"), Said)
-     end || Step <- runbook_kit:blocks("runbook.md", "Replace the certificate authority"),
+     end || Step <- runbook_kit:blocks("operate/runbook.md", "Replace the certificate authority"),
             File <- Files],
     Old = start_beam("old", proplists:get_value(good, Config)),
     ?assertEqual([pang, pang], in(Old, fun() -> [net_adm:ping(To) || To <- [Node, ?NODE]] end)).

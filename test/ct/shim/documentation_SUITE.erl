@@ -48,15 +48,8 @@ both_server_modules_have_the_same_callbacks(_Config) ->
 
 users_modules() ->
     _ = application:load(supervisorring),
-    [supervisorring, dyn_child_handler, supervisorring_ring, 'Elixir.Supervisorring',
-     'Elixir.NanoRing', 'Elixir.Supervisorring.Child', 'Elixir.Supervisorring.Test',
-     'Elixir.Supervisorring.Server', supervisorring_server, supervisorring_messages,
-     'Elixir.Supervisorring.Sandbox', supervisorring_sandbox,
-     'Elixir.Mix.Tasks.Compile.Supervisorring', supervisorring_reload,
-     'Elixir.ConsistentHash', 'Elixir.LWWElemSet',
-     'Elixir.DistributedSupervisor', 'Elixir.DistributedSupervisor.Registry',
-     'Elixir.DistributedSupervisor.Listener',
-     'Elixir.GenServerring', 'Elixir.Supervisorring.Crdt'].
+    {ok, Contents} = file:consult(filename:join(ring_cluster:root(), "docs/html/contents.config")),
+    lists:append([Modules || {modules, _Title, Modules} <- Contents]).
 
 undocumented(Module) ->
     {ok, {docs_v1, _, _, _, OfModule, _, Entries}} = code:get_doc(Module),

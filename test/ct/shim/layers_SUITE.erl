@@ -1,4 +1,7 @@
 %% The structure of erl/: its layers, and the types of the port protocol.
+%%
+%% The port owner reaches supervisor/ through one handler module. Callers reach a gate only by
+%% messages, whereas a gate uses calls/ to pass on the casts that it has held.
 -module(layers_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 

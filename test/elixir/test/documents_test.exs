@@ -1,5 +1,5 @@
 # What a program can check of the pages: links, commands and code. CONTRIBUTING.md says how a page
-# marks its blocks. One page: mix test test/documents_test.exs --only page:guides/children.md
+# marks its blocks, and how to check one page.
 Code.require_file("member.exs", __DIR__)
 [{Notebook, notebook}] = Code.require_file("notebook.exs", __DIR__)
 
@@ -9,12 +9,14 @@ defmodule DocumentsTest do
 
   @notebook notebook
   @root Path.expand("../../..", __DIR__)
-  @pages for pattern <- ~w(README.md SECURITY.md CONTRIBUTING.md guides/*.md cnode/examples/*.md),
+  @pages for pattern <- ~w({README,SECURITY,CONTRIBUTING}.md guides/**/*.md cnode/examples/*.md),
              file <- Path.wildcard(Path.join(@root, pattern)),
              do: Path.relative_to(file, @root)
   # The examples of the others use the Counter of worker.h.
   @headers for name <- ~w(worker cnode crdt external_format gen_server gen_serverring result) ++
-                        ~w(specs term testing described actor),
+                        ~w(specs term testing described actor actor_base expected awaitables) ++
+                        ~w(child_ref actor_asio stream durable durable_terms client response) ++
+                        ~w(codec cnode_options),
                do: "cnode/include/supervisorring/#{name}.h"
 
   @beam ["elixir", "elixir config", "elixir mix", "elixir parse", "elixir test"] ++
@@ -46,6 +48,20 @@ defmodule DocumentsTest do
           not there?(file, String.split(link, "#")),
           do: "#{file}: #{link} does not exist"
     )
+  end
+
+  test "the table of contents has every page once" do
+    {:ok, contents} = :file.consult(Path.join(@root, "docs/html/contents.config"))
+
+    listed =
+      for {:pages, _title, folder, files} <- contents,
+          file <- files,
+          do: Path.expand(file, Path.join(@root, folder))
+
+    patterns = ~w(*.md {guides,docs}/**/*.md cnode/examples/*.md examples/*/README.md)
+    pages = Enum.flat_map(patterns, &Path.wildcard(Path.join(@root, &1)))
+    assert pages -- listed == [Path.join(@root, "README.md")]
+    assert listed -- pages == []
   end
 
   defp there?(file, ["" | anchor]), do: there?(file, [Path.basename(file) | anchor])
@@ -130,7 +146,7 @@ defmodule DocumentsTest do
 
   # Each starts from what the module's documentation assumes.
   test "the examples of `h Supervisorring` run", %{dir: dir} do
-    [counter | _] = blocks("guides/children.md", ["elixir"])
+    [counter | _] = blocks("guides/supervise/children.md", ["elixir"])
     [module] = Regex.run(~r/defmodule.*?^end$/ms, counter.code)
     {:docs_v1, _, _, _, of_module, _, entries} = Code.fetch_docs(Supervisorring)
 
@@ -151,7 +167,7 @@ defmodule DocumentsTest do
 
   # On a BEAM that is a ring of one, in a directory of its own. To a page it is dev1@127.0.0.1.
   defp run([%{file: page} | _] = blocks, dir) do
-    name = page |> Path.basename(".md") |> String.downcase()
+    name = name(page)
     File.mkdir_p!(Path.join(dir, name))
     workers = if page in @pages, do: Enum.map(blocks(page, ["cpp worker"]), &library(&1, dir))
     options = [app: :supervisorring, args: [~c"-hidden"], workers: workers || []]
@@ -159,7 +175,7 @@ defmodule DocumentsTest do
     Member.call(node, File, :cd!, [Path.join(dir, name)])
     {:module, _} = Member.call(node, :code, :load_binary, [Notebook, ~c"notebook", @notebook])
 
-    if page == "guides/phoenix.md",
+    if page == "guides/servers/phoenix.md",
       do: Member.call(node, Code, :require_file, ["pubsub.exs", __DIR__])
 
     own = &String.replace(&1, "dev1@127.0.0.1", "#{node}")
@@ -167,6 +183,12 @@ defmodule DocumentsTest do
     failures = :erpc.call(node, Notebook, :run, [blocks], 60_000)
     Member.stop(peer)
     failures
+  end
+
+  # Pages in different folders can have the same base name.
+  defp name(page) do
+    parts = page |> Path.rootname() |> String.downcase() |> Path.split()
+    parts |> Enum.take(-2) |> Enum.join("_")
   end
 
   # ---- C++ --------------------------------------------------------------------------------------
@@ -218,7 +240,7 @@ defmodule DocumentsTest do
   end
 
   defp library(block, dir) do
-    path = Path.join(dir, "#{Path.basename(block.file, ".md")}_#{block.line}")
+    path = Path.join(dir, "#{name(block.file)}_#{block.line}")
     flags = ["-std=c++20", "-shared", "-fPIC", "-I", installed(dir), "-o", path <> ".so"]
     report(errors({located(block), path <> ".cpp"}, flags))
     path <> ".so"

@@ -1,4 +1,4 @@
-# What guides/horde.md says of three nodes.
+# What guides/migrate/horde.md says of three nodes.
 Code.require_file("member.exs", __DIR__)
 
 defmodule HordeGuideTest do
@@ -10,7 +10,7 @@ defmodule HordeGuideTest do
     dir = Path.join(System.tmp_dir!(), "horde_#{System.pid()}_#{line}")
     File.mkdir_p!(dir)
     System.at_exit(fn _status -> File.rm_rf!(dir) end)
-    guide = File.read!(Path.expand("../../../guides/horde.md", __DIR__))
+    guide = File.read!(Path.expand("../../../guides/migrate/horde.md", __DIR__))
     [code] = Regex.run(~r/^defmodule Lobby.*?^Supervisor.start_link.*?$/ms, guide)
     options = [app: :supervisorring, args: [~c"-hidden"]]
     first = Member.start("h#{line}_1", dir, options)

@@ -6,10 +6,10 @@ defmodule RecipesTest do
   @moduletag timeout: 300_000
 
   @modules [
-    {"recipes.md", ~w(Renderer Video Session Door SavedDoor)},
-    {"horde.md", ~w(ImportedAccount)},
-    {"changing-state.md", ~w(Sales)},
-    {"slow-services.md", ~w(Gateway Order Payment)}
+    {"servers/recipes.md", ~w(Renderer Video Session Door SavedDoor)},
+    {"migrate/horde.md", ~w(ImportedAccount)},
+    {"servers/rows.md", ~w(Sales)},
+    {"servers/slow-services.md", ~w(Gateway Order Payment)}
   ]
   @supervisors [
     {Videos, Video},

@@ -16,7 +16,7 @@ test test-all test-extra test-releases check lint-new: \
   release-binaries static-arm64 app-package-arm64 test-platforms test-arm64 test-macos \
   test test-all test-extra tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim \
-  clean uptime volume help configure-tests prepare-tests docs-tools
+  clean uptime volume help configure-tests prepare-tests docs-tools hexdocs
 
 ##@ Build
 
@@ -72,6 +72,12 @@ docs: erl docs-tools ## build the HTML documentation
 	@escript docs/html/modules.escript _build/default/lib/supervisorring _build/docs/modules
 	@doxygen docs/html/Doxyfile
 	@echo "file://$(CURDIR)/_build/docs/index.html"
+
+# The same for HexDocs, in doc/, without the C++ classes. It needs ExDoc's escript.
+VERSION = $(shell sed -n 's/.*{vsn, "\(.*\)"}.*/\1/p' erl/supervisorring.app.src)
+hexdocs: erl ## build the documentation with ExDoc
+	@ex_doc supervisorring $(VERSION) _build/default/lib/supervisorring/ebin \
+	  --config docs/html/ex_doc.exs
 
 docs-tools:
 	@scripts/setup doxygen doxygen-awesome-css

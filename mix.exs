@@ -75,9 +75,15 @@ defmodule Supervisorring.MixProject do
       erlc_include_path: "erl",
       compilers: [:ringnode, :erlang, :app, :chunks],
       elixir: "~> 1.14",
-      package: package()
+      package: package(),
+      docs: &docs/0,
+      # Mix would take an ExDoc that is no dependency off the code path.
+      prune_code_paths: false
     ]
   end
+
+  # ExDoc is no dependency, so that the build needs no network. CONTRIBUTING.md says how to run it.
+  defp docs, do: elem(Code.eval_file("docs/html/ex_doc.exs"), 0)
 
   # The files are the sources, the manual, and the static binary that scripts/package adds. Hex
   # would store its hard link priv/ringnode as a second copy, so the first build makes that file.

@@ -62,7 +62,8 @@ void PortLink::send(const Term& from, const Term& to, const Term& message, Conne
 void PortLink::count_backlog(const Term& from, const Term& to, std::size_t bytes) {
   if (!to.is_pid() && !to.is_tuple(2)) return;
   const Term node = to.is_pid() ? to.node() : to[1];
-  if (!connected_.contains(node)) return;
+  // The BEAM also queues for a node that it is connecting to, or that can be no member.
+  if (!node.is_atom() || node == kernel_.identity.node()) return;
 
   const auto [asks, congested] = backlogs_.add(node, bytes);
   if (asks) order(tuple(atom("confirm_sent"), node));

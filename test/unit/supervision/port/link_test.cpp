@@ -91,6 +91,13 @@ TEST_F(PortLinkTest, ASenderIsCongestedWhileTheBeamHoldsItsMessagesForAnotherNod
   EXPECT_EQ(state, Congested::by_peer);
   input("{nodedown, o@h, <<>>}");
   EXPECT_EQ(state, Congested::no);
+
+  // The BEAM now tries to connect again, which can take long.
+  send_to(remote(7));
+  send_to(remote(7));
+  EXPECT_EQ(state, Congested::by_peer);
+  input("{sent, o@h}");
+  EXPECT_EQ(state, Congested::no);
 }
 
 TEST_F(PortLinkTest, ABoundProcessHasTheBeamsPid) {

@@ -21,6 +21,8 @@
 -define(JUST_NOW_MS, 20).
 %% Replies are noted only this often, so that callers do not contend.
 -define(NOTE_REPLY_MS, 5).
+%% This covers a round trip to a far C node.
+-define(LATE_ANSWER_MS, 500).
 
 %% Behaves like gen_server:call/3. Giving up exits like a lost connection.
 -spec call(pid() | {atom(), node()}, Request :: term(), timeout(), give_up()) -> Reply :: term().
@@ -93,11 +95,9 @@ call_unmonitored(Key, Pid, Request, Timeout) ->
 await_unmonitored(Alias, Pid, Timeout) ->
     Deadline = supervisorring_deadline:from_timeout(Timeout),
     case await(Alias, node(Pid), Timeout, [no_ticket]) of
-        {exited, noconnection} ->
-            {error, noconnection};
         %% If the request came too late, the answer to it arrives before that to a new monitor.
         {exited, Reason} ->
-            case monitor_late(Alias, Pid, Deadline) of
+            case monitor_late(Alias, Pid, after_exit(Reason, Deadline)) of
                 {ok, _} = Reply -> Reply;
                 {error, _} = Refused -> Refused;
                 _ -> {error, Reason}
@@ -111,6 +111,13 @@ await_unmonitored(Alias, Pid, Timeout) ->
         Result ->
             Result
     end.
+
+%% A child can exit with `noconnection' too. But if the connection was lost and is back, the child
+%% still runs, and no answer will come.
+after_exit(noconnection, Deadline) ->
+    min(Deadline, supervisorring_deadline:from_timeout(?LATE_ANSWER_MS));
+after_exit(_Reason, Deadline) ->
+    Deadline.
 
 monitor_late(Alias, Pid, Deadline) ->
     Caller = self(),

@@ -25,7 +25,8 @@ calls_end_as_with_a_monitor(Config) ->
     {Callers, CNode} = ring(Config, [?ID]),
     Checks = [fun takes_one_packet/0, fun reports_the_reason_of_a_crash/0,
               fun reports_a_kill_during_the_call/0, fun repeats_a_call_to_a_stale_pid/0,
-              fun() -> repeats_a_call_that_crossed_the_exit(CNode) end,
+              fun() -> repeats_a_call_that_crossed_the_exit(CNode, other) end,
+              fun() -> repeats_a_call_that_crossed_the_exit(CNode, noconnection) end,
               fun drops_a_reply_after_the_timeout/0, fun reports_a_refused_request/0,
               fun outlasts_the_location_cache/0],
     [in(Caller, fun() ->
@@ -54,13 +55,13 @@ reports_a_kill_during_the_call() ->
     ?assertEqual({exit, killed}, outcome(Job)).
 
 repeats_a_call_to_a_stale_pid() ->
-    kill_behind_the_cache(),
+    exit_behind_the_cache(kill),
     ?assertEqual(0, call(?ID, get)),
     ok = sys:resume(supervisorring_places).
 
 %% The caller hears of the exit before the C node has seen its request.
-repeats_a_call_that_crossed_the_exit(#{os_pid := OsPid}) ->
-    Old = kill_behind_the_cache(),
+repeats_a_call_that_crossed_the_exit(#{os_pid := OsPid}, Reason) ->
+    Old = exit_behind_the_cache(Reason),
     ring_cluster:freeze(integer_to_list(OsPid)),
     {Caller, _} = Call = spawn_call(Old, get),
     eventually(fun() -> process_info(Caller, status) end, {status, waiting}, 5000),
@@ -180,12 +181,12 @@ spawn_call(Pid, Request) ->
 outcome({Caller, Monitor}) ->
     receive {'DOWN', Monitor, process, Caller, Outcome} -> Outcome end.
 
-kill_behind_the_cache() ->
+exit_behind_the_cache(Reason) ->
     Pid = unmonitored(?ID),
     ok = sys:suspend(supervisorring_places),
     Monitor = monitor(process, Pid),
-    exit(Pid, kill),
-    receive {'DOWN', Monitor, process, Pid, killed} -> Pid end.
+    exit(Pid, Reason),
+    receive {'DOWN', Monitor, process, Pid, _} -> Pid end.
 
 flush() ->
     receive Message -> [Message | flush()]

@@ -417,7 +417,7 @@ go_on({continue, Argument}, Event, Handler) ->
     handle({continue, Argument}, report_step(Event, Handler));
 go_on(Action, Event, Before) ->
     {New, Mailbox} = supervisorring_mailbox:collect(Before#handler.mailbox),
-    [supervisorring_callers:note_cast(Before#handler.child, Own) || {'$gen_cast', Own} <- New],
+    [supervisorring_host:note_own_cast(Own, Before#handler.host) || {'$gen_cast', Own} <- New],
     Handler = lists:foldl(fun pass_on/2, Before#handler{mailbox = Mailbox}, New),
     Timeout = case next(Action) of idle -> Action; _ -> infinity end,
     loop(Timeout, report_step(Event, Handler#handler{timeout = Timeout})).

@@ -7,7 +7,7 @@
 
 -include("supervisorring_test.hrl").
 
--export([ring/1, test/4, child/1, callers/1, note_job/2, count_step/1]).
+-export([ring/1, test/4, child/1, callers/1, note_own_cast/2, note_job/2, count_step/1]).
 -export([restore/2, read_rows/2, begin_commit/3, commit_result/2]).
 -export([is_candidate/1, notify/3, timer_ms/1]).
 
@@ -35,6 +35,12 @@ child(#test{child = Child}) -> Child.
 -spec callers(host()) -> [pid()].
 callers(#ring{}) -> [];
 callers(#test{callers = Callers}) -> Callers.
+
+%% A callback has cast to its own server. A test's server needs no note to find that test, and the
+%% servers of other tests, which have the same names, could take it.
+-spec note_own_cast(Request :: term(), host()) -> ok.
+note_own_cast(Request, #ring{child = Child}) -> supervisorring_callers:note_cast(Child, Request);
+note_own_cast(_Request, #test{}) -> ok.
 
 %% The server has given its handler a job. Only a request counts as a use.
 -spec note_job(request | other, host()) -> ok.

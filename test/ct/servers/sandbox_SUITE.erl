@@ -30,7 +30,8 @@ of_both() ->
      an_activation_may_use_other_servers, a_failed_activation_fails_its_callers,
      a_single_server_reads_its_own_clock, a_single_server_shows_its_rows,
      a_server_may_take_only_messages, idle_servers_get_no_requests, allowed_processes_find_it,
-     an_allowance_passes_to_the_next_test, bad_input_is_named].
+     an_allowance_passes_to_the_next_test, a_cast_to_itself_runs_for_no_other_test,
+     bad_input_is_named].
 
 of_strict() ->
     [idle_servers_are_passivated, a_busy_server_is_not_passivated, a_message_is_retried,
@@ -451,6 +452,34 @@ a_server_may_take_only_messages(_Config) ->
     supervisorring:cast(mailers, 1, self()),
     settle(),
     ?assertEqual(sent, receive Message -> Message after 0 -> none end).
+
+%% This test's cast is held up, while another test's server makes an equal one.
+a_cast_to_itself_runs_for_no_other_test(_Config) ->
+    %% A node that runs the application has this table.
+    ok = supervisorring_callers:new(),
+    Test = self(),
+    Report = effect(fun() -> Test ! {callers, get('$callers')} end),
+    Repeat = fun() -> gen_server:cast(self(), Report) end,
+    Wait = fun() -> Test ! {waits, self()}, receive go -> Repeat() end end,
+    supervisorring:cast(a, 1, effect(Wait)),
+    Handler = receive {waits, Waiting} -> Waiting end,
+    Front = whereis_a(1),
+    true = erlang:suspend_process(Front),
+    Handler ! go,
+    IsHeldUp = fun() ->
+        {messages, Messages} = process_info(Front, messages),
+        lists:member({'$gen_cast', Report}, Messages)
+    end,
+    eventually:eventually(IsHeldUp, 5000),
+
+    server_kit:in_parallel(1, fun(_) ->
+        ok = supervisorring_sandbox:start(?SUPERVISORS),
+        do({a, 1}, Repeat),
+        settle()
+    end),
+    ?assertNot(receive {callers, OfOther} -> lists:member(Test, OfOther) end),
+    true = erlang:resume_process(Front),
+    ?assert(receive {callers, OfOwn} -> lists:member(Test, OfOwn) end).
 
 bad_input_is_named(_Config) ->
     Start = fun supervisorring_sandbox:start/1,

@@ -67,7 +67,8 @@ start(Supervisors) -> supervisorring_sandbox:start(Supervisors).
 %%
 %% A process has no test if no sandbox serves it, and it belongs to an application's supervision
 %% tree or has an ancestor that has ended. For a task, its first caller counts. A running ExUnit
-%% test without a sandbox is not refused, and reaches the ring.
+%% test without a sandbox is not refused, and reaches the ring. So does an `on_exit' callback. A C++
+%% server beside this BEAM has no test.
 %%
 %% That refusal lasts from the first strict sandbox for a supervisor until the node stops. It
 %% applies to the functions that a sandbox handles, except for listing the ring's states and

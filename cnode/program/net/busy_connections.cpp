@@ -10,8 +10,9 @@ namespace {
 // With more connections the io_context serves many at once, and asking it costs little for each.
 constexpr std::size_t kBusyConnections = 4;
 constexpr unsigned kAllEvery = 32;  // batches; then all other connections have their turn
-// Each with a yield: some 50 us, about what a sleep and a wake-up cost.
-constexpr int kLooksBeforeSleep = 50;
+// This is about what a sleep and a wake-up cost. It is a time and not a number of reads, because
+// fast system calls would otherwise end the wait before a caller's next request can arrive.
+constexpr std::chrono::microseconds kLookBeforeSleep{50};
 // So many bytes are no crowd of calls: whoever handles them needs the processor.
 constexpr std::size_t kBulk = 128 * 1024;
 // Measured with 16 to 256 callers on one BEAM.
@@ -30,13 +31,15 @@ void BusyConnections::Habit::paid(bool did) {
 
 bool BusyConnections::look(const std::atomic<bool>& interrupted) {
   if (busy_.empty() || ++looks_ % kAllEvery == 0 || !looking_.now()) return false;
-  for (int look = 0; look < kLooksBeforeSleep && !interrupted.load(std::memory_order_relaxed);
-       ++look) {
+
+  const auto until = std::chrono::steady_clock::now() + kLookBeforeSleep;
+  while (!interrupted.load(std::memory_order_relaxed)) {
     read();
     if (batch_bytes_ > 0) {
       looking_.paid(true);
       return true;
     }
+    if (std::chrono::steady_clock::now() >= until) break;
     std::this_thread::yield();
   }
   looking_.paid(false);

@@ -97,9 +97,22 @@ namespace detail {
 
 // saved_term.h looks inside a type whose Codec has this as its `Builtin`. It names the type, so
 // that a user's codec that derives from one of ours is still taken for the user's.
-enum class Shape : std::uint8_t { optional, variant, list, tuple, outcome, map, set, fields, time };
+enum class Shape : std::uint8_t {
+  optional,
+  variant,
+  list,
+  tuple,
+  outcome,
+  map,
+  set,
+  fields,
+  time,
+  real
+};
 template <class T, Shape>
 struct BuiltinCodec;
+template <class T, Shape S>
+concept HasShape = std::same_as<typename Codec<T>::Builtin, BuiltinCodec<T, S>>;
 
 // saved_term.h explains these.
 inline constexpr std::string_view kSomeTag = "$some", kVariantTag = "$variant",
@@ -297,6 +310,8 @@ struct Codec<T> {
 // Erlang has no infinity and no NaN: to encode one throws BadTerm.
 template <std::floating_point T>
 struct Codec<T> {
+  using Builtin = detail::BuiltinCodec<T, detail::Shape::real>;
+
   static Term encode(T value) { return Term::real(static_cast<double>(value)); }
   static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
     const bool is_strict = mismatch.exactness == Mismatch::Exactness::required;
@@ -362,18 +377,29 @@ concept DoubleEnded = requires(T& list) {
 template <class T>
 concept FixedArray = std::same_as<T, std::array<typename T::value_type, std::tuple_size<T>::value>>;
 
+// A program may have a Codec<double> of its own, which then has to see each element.
+template <class List>
+concept PlainDoubles =
+    std::same_as<List, std::vector<double>> && HasShape<typename List::value_type, Shape::real>;
+
 template <class List>
 struct ListCodec {
   using Builtin = BuiltinCodec<List, Shape::list>;
   using T = typename List::value_type;
 
   static Term encode(const List& values) {
+    if constexpr (PlainDoubles<List>) return list_of_doubles(values);
+
     std::vector<Term> terms;
     terms.reserve(values.size());
     for (const auto& value : values) terms.push_back(detail::encode_as<T>(value));
     return Term::list(std::move(terms));
   }
   static std::optional<List> decode(const Term& term, Mismatch& mismatch) {
+    if constexpr (PlainDoubles<List>) {
+      if (auto doubles = doubles_in(term)) return doubles;
+    }
+
     if (!term.is_proper_list()) return mismatch.expected("a list", term);
     List values;
     if constexpr (!DoubleEnded<List>) values.reserve(term.size());

@@ -30,9 +30,6 @@
 
 namespace supervisorring::detail {
 
-template <class T, Shape S>
-concept HasShape = std::same_as<typename Codec<T>::Builtin, BuiltinCodec<T, S>>;
-
 // Its text begins with the path of the field.
 struct UnsavableField : BadTerm {
   using BadTerm::BadTerm;

@@ -315,6 +315,15 @@ void PrintTo(const T& term, std::ostream* out) {  // NOLINT(readability-identifi
 // limited.
 Result<Term> parse_term(std::string_view text);
 
+namespace detail {
+
+// These convert all elements at once, for codec.h. The second returns nullopt unless the term is a
+// proper list of floats.
+Term list_of_doubles(std::span<const double> values);
+std::optional<std::vector<double>> doubles_in(const Term& list);
+
+}  // namespace detail
+
 // Shorthands that make code read like Erlang.
 inline Term atom(std::string_view name) { return Term::atom(name); }
 template <class... T>

@@ -127,6 +127,37 @@ Term Term::list(std::vector<Term> elements, Term tail) {
 
 Term Term::list(std::initializer_list<Term> elements) { return list(std::vector<Term>(elements)); }
 
+Term detail::list_of_doubles(std::span<const double> values) {
+  if (values.empty()) return {};
+  check_size(values.size());
+
+  Node* const node = new_node(TermType::list, values.size(), (values.size() + 1) * sizeof(Term));
+  Term* place = behind<Term>(node);
+  bool are_finite = true;
+  for (const double value : values) {
+    are_finite &= std::isfinite(value);
+    TermAccess::set_real(*std::construct_at(place++), value);
+  }
+  std::construct_at(place);
+
+  // The list has to own its node before anything throws.
+  Term list = TermAccess::adopt(node);
+  require(are_finite, "a float that is no number");
+  return list;
+}
+
+std::optional<std::vector<double>> detail::doubles_in(const Term& list) {
+  if (!list.is_proper_list()) return std::nullopt;
+
+  std::vector<double> values(list.size());
+  auto place = values.begin();
+  for (const Term& element : list.elements()) {
+    if (!element.is_real()) return std::nullopt;
+    *place++ = TermAccess::real(element);
+  }
+  return values;
+}
+
 Term Term::string(std::string_view latin1) {
   std::vector<Term> elements;
   elements.reserve(latin1.size());

@@ -82,6 +82,18 @@ TEST(Codec, RefusesANumberThatTheTypeCannotHold) {
   EXPECT_FALSE(from_term<float>(T("1.0e300")));
 }
 
+TEST(Codec, AVectorOfDoublesFollowsTheRulesOfItsElements) {
+  using Doubles = std::vector<double>;
+  expect_unchanged<Doubles>("[]");
+  expect_unchanged<Doubles>("[1.5, -0.0, 5.0e-324]");
+  EXPECT_EQ(through<Doubles>("[1.5, 2]"), "[1.5,2.0]");
+
+  EXPECT_EQ(through<Doubles>("[1.5, a]"), "[1]: expected a number, got a");
+  EXPECT_EQ(through<Doubles>("[1.5 | 2.5]"), "expected a list, got [1.5|2.5]");
+  EXPECT_EQ(through<Doubles>("{1.5}"), "expected a list, got {1.5}");
+  EXPECT_THROW(as_term(Doubles{1.5, std::numeric_limits<double>::quiet_NaN()}), BadTerm);
+}
+
 TEST(Codec, AnErrorNamesThePlaceInTheTerm) {
   EXPECT_EQ(through<Batch>(R"(#{levels => #{}, jobs => [
                 #{'__struct__' => 'Elixir.Job', data => <<>>, gain => 1},

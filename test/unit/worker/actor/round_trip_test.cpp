@@ -95,7 +95,7 @@ class Values {
     } else if constexpr (HasShape<T, Shape::time>) {
       constexpr std::int64_t kTicks = 253'402'300'799;  // In seconds, it is the end of 9999.
       return T(typename T::duration(pick<std::int64_t>({0, -1, kTicks, -kTicks, make<int>()})));
-    } else if constexpr (requires { typename Codec<T>::Builtin; }) {
+    } else if constexpr (!HasShape<T, Shape::real> && requires { typename Codec<T>::Builtin; }) {
       return compound<T>();
     } else {
       return leaf<T>();

@@ -179,6 +179,8 @@ sr_system_test(dependency LONG LOCK checkout NEEDS prebuilt COMMAND ${make} test
 sr_system_test(app_package LONG LOCK checkout NEEDS prebuilt COMMAND ${make} test-app-package)
 sr_system_test(workers LONG NEEDS prebuilt COMMAND test/dependency/workers.sh)
 sr_system_test(workers-29 LONG NEEDS prebuilt COMMAND test/platforms/newest-elixir.sh workers)
+sr_system_test(readme-29 EXTRA LOCK checkout NEEDS prebuilt
+  COMMAND test/platforms/newest-elixir.sh readme)
 sr_system_test(example LONG COMMAND ${make} test-example)
 sr_system_test(example-29 EXTRA COMMAND test/platforms/newest-elixir.sh shop)
 

@@ -87,6 +87,7 @@ follow() {
   mkdir "$dir/$page" && cd "$dir/$page" && ln -s "$root" supervisorring
   # shellcheck disable=SC2016
   env -i HOME="$PWD" TMPDIR="$PWD" PATH="/usr/local/bin:$PATH:/usr/sbin" LANG=C.UTF-8 \
+    ${LD_LIBRARY_PATH:+"LD_LIBRARY_PATH=$LD_LIBRARY_PATH"} MIX_OS_CONCURRENCY_LOCK=0 \
     ERL_FLAGS="${ERL_FLAGS:-}" timeout --signal KILL 500 unshare "$@" sh -ec '
       ip link set lo up
       for folder in bin include lib share; do mount -t tmpfs none "/usr/local/$folder"; done

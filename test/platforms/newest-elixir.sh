@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs tests on the Elixir and OTP that `make newer-otp` installs.
 #
-#   newest-elixir.sh exunit | shop | workers
+#   newest-elixir.sh exunit | shop | workers | readme
 set -eu
 cd "$(dirname "$0")/../.."
 tools=$PWD/_build/otp
@@ -27,5 +27,7 @@ case $1 in
   # conda-forge's OTP finds OpenSSL by a relative path, which its copy in a release loses.
   shop) LD_LIBRARY_PATH=$tools/29/lib elixir test/example/ticket_shop.exs ;;
   workers) LD_LIBRARY_PATH=$tools/29/lib test/dependency/workers.sh once ;;
-  *) echo "usage: $0 exunit | shop | workers" >&2 && exit 2 ;;
+  # Debian's openssl command crashes with those libraries.
+  readme) PATH=$tools/29/bin:$PATH LD_LIBRARY_PATH=$tools/29/lib test/dependency/run.sh readme ;;
+  *) echo "usage: $0 exunit | shop | workers | readme" >&2 && exit 2 ;;
 esac

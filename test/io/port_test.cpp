@@ -144,6 +144,21 @@ TEST_F(Port, LeavingEndsItWithStatus0AndKeepsTheRingFile) {
   EXPECT_NE(temporary_.read("data/ring"), "");
 }
 
+TEST_F(Port, ItEndsOnlyWhenItsLastOrdersAreRead) {
+  // A BEAM that wrote between the exit and its own next read logged a reload as a crash.
+  PortPipe port;
+  port.input(attach());
+  ASSERT_TRUE(port.await("ready"));
+
+  const auto gives_up_at = std::chrono::steady_clock::now() + std::chrono::seconds(1);
+  port.input(T("{leave, false, 30000}"));
+  const bool has_ended = port.wait(std::chrono::milliseconds(300)).has_value();
+  EXPECT_FALSE(has_ended && std::chrono::steady_clock::now() < gives_up_at);
+
+  EXPECT_TRUE(port.await("halt"));
+  EXPECT_EQ(port.wait(), 0);
+}
+
 TEST_F(Port, WhatItCannotAttachToIsRefusedInOneLine) {
   for (const Term& first : {T("{attach, <<\"9.9.9\">>, #{}}"), T("hello"),
                             tuple(atom("attach"), binary(kVersion), Term::map({}))}) {

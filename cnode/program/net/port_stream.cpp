@@ -1,6 +1,7 @@
 #include "program/net/port_stream.h"
 
 #include <poll.h>
+#include <sys/ioctl.h>
 
 #include "otp/node/limits.h"
 #include "program/net/limits.h"
@@ -90,13 +91,25 @@ bool PortStream::write_some() {
 
 void PortStream::drain(std::chrono::steady_clock::time_point deadline) {
   while (!closed_ && !waiting_.empty()) {
-    if (write_some()) return;
+    if (write_some()) break;
     const auto left =
         std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now())
             .count();
     if (left <= 0) return;
     pollfd out{out_.native_handle(), POLLOUT, 0};
     ::poll(&out, 1, static_cast<int>(left));
+  }
+  await_reader(deadline);
+}
+
+// A BEAM that writes to a program which has exited closes the port, and drops what it has not read.
+// It would then take a reload or a leave for a crash. macOS reports no unread bytes to a writer.
+void PortStream::await_reader(std::chrono::steady_clock::time_point deadline) {
+  pollfd out{out_.native_handle(), 0, 0};
+  int unread = 0;
+  while (!closed_ && ::ioctl(out.fd, FIONREAD, &unread) == 0 && unread > 0) {
+    const bool is_reader_gone = ::poll(&out, 1, 1) > 0;
+    if (is_reader_gone || std::chrono::steady_clock::now() >= deadline) return;
   }
 }
 

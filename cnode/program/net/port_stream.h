@@ -27,13 +27,14 @@ class PortStream {
   void start();  // begins to read
   void write(Bytes bytes);
   void pause(bool paused);
-  // Writes what waits, as far as that is possible until the deadline.
+  // Writes what waits, and returns when the BEAM has read it, or at the deadline.
   void drain(std::chrono::steady_clock::time_point deadline);
 
  private:
   void wait_readable();
   void handle_readable(const error_code& error);
   bool write_some();  // false: the pipe is full, or gone
+  void await_reader(std::chrono::steady_clock::time_point deadline);
   void close(const std::string& why);
 
   asio::posix::stream_descriptor in_, out_;

@@ -150,7 +150,7 @@ struct JoinedPage {
   std::vector<Term> records;
 };
 
-// The commands of release 0.7 expect whole records.
+// Whoever asks for `export` would take a piece for a record.
 void export_records(ProcessContext& context, const BackupParts& parts, const Term& cursor,
                     const std::shared_ptr<JoinedPage>& joined, const RpcDone& done) {
   export_pieces(context, parts, cursor, [=](ProcessContext& in, const Term& page) {

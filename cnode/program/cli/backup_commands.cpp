@@ -16,9 +16,8 @@ void write_backup(const AdminOptions& options, OutputFile& output, std::ostream&
   if (output.is_terminal())
     throw admin::Refusal{ExitStatus::usage, "a backup is binary: write it to a file or a pipe"};
   StoreClient store(options, out);
-  Term snapshot = store.is_of_0_4()
-                      ? tuple(atom("ok"), atom("start"), atom("uncoordinated"))
-                      : store.poll(tuple(atom("snapshot"), Term::boolean(false)), kAwaitView);
+  store.check_release();
+  Term snapshot = store.poll(tuple(atom("snapshot"), Term::boolean(false)), kAwaitView);
   if (snapshot.is_tagged("wait", 2))
     snapshot = store.complete(tuple(atom("snapshot"), Term::boolean(true)));
   if (!snapshot.is_tagged("ok", 3))

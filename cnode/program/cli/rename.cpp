@@ -113,8 +113,6 @@ Term Rename::with_renamed_vias(const Term& term) const {
 
 void Rename::check_cluster(Replaces replaces) {
   replaces_ = replaces;
-  if (!store_.knows(tuple(atom("delete_all"), from_, Term())))
-    throw admin::Refusal{ExitStatus::usage, "a rename needs a member of release 0.7 or later"};
   delete_ids(Term());
 
   store_.export_pages(atom("start"), [this](const Term& records) {

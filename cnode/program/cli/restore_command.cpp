@@ -259,25 +259,24 @@ void Restore::run() {
   read_names();
   const std::int64_t epoch = read_file();
   // A ring that cannot do all of it refuses here, before anything has changed.
+  store_.check_release();
   if (options_.exact) store_.ask(tuple(atom("erase"), Term()));
   if (rename_) rename_->check_cluster({.states = overwrites(), .specs = options_.exact});
   if (options_.paused) store_.ask(tuple(atom("deliveries"), atom("pause")));
   store_.reserve_epochs(epoch);
 
-  const bool has_steps = !store_.is_of_0_4();
-  if (has_steps) store_.complete(tuple(atom("restore"), atom("pause")));
+  store_.complete(tuple(atom("restore"), atom("pause")));
   std::string report;
   try {
     report = change_store();
     if (options_.paused) store_.complete(tuple(atom("restore"), atom("quiet")));
-    if (has_steps) store_.complete(tuple(atom("restore"), atom("resume")));
+    store_.complete(tuple(atom("restore"), atom("resume")));
   } catch (admin::Refusal& refusal) {
     refusal.why +=
         ". The restore is incomplete, and timers and messages may be paused: run it again";
     throw;
   }
-  const Term started =
-      has_steps ? store_.poll(tuple(atom("restore"), atom("start")), store_.patience()) : Term();
+  const Term started = store_.poll(tuple(atom("restore"), atom("start")), store_.patience());
   if (started.is_tagged("wait", 2)) errors_ << "warning: " << started[1].bytes() << '\n';
   out_ << report << '\n';
   if (options_.paused) out_ << "timers and messages are paused until ringnode resume\n";

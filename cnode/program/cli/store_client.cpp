@@ -73,43 +73,32 @@ std::size_t StoreClient::import(const Term& records, bool overwrites,
 
   std::vector<Term> whole;
   for (const Term& record : records.elements()) {
-    const Term answer =
-        needs_pieces(record) && knows_pieces() ? import_in_pieces(record, overwrites) : Term();
+    const Term answer = needs_pieces(record) ? import_in_pieces(record, overwrites) : Term();
     // With PostgreSQL, a backup may be using the connection that pieces need.
     if (answer.is_nil() || answer.is_tagged("wait", 2)) whole.push_back(record);
     else if (answer.is_atom("skipped")) skip(record);
   }
 
-  // Release 0.7 knows neither pieces nor `import_listing`.
-  const Term name = atom(knows_pieces() ? "import_listing" : "import");
-  const Term answer = ask_to_import(tuple(name, Term::list(whole), Term::boolean(overwrites)));
+  const Term answer =
+      ask_to_import(tuple(atom("import_listing"), Term::list(whole), Term::boolean(overwrites)));
   if (!answer.is_tagged("ok", 2)) return skipped;
-  if (const auto count = answer[1].as_int64()) return skipped + static_cast<std::size_t>(*count);
 
   for (const Term& position : answer[1].elements())
     skip(whole.at(static_cast<std::size_t>(position.to_int64())));
   return skipped;
 }
 
-// Release 0.7 does not.
-bool StoreClient::knows_pieces() {
-  if (!knows_pieces_) knows_pieces_ = knows(tuple(atom("export_pieces"), Term()));
-  return *knows_pieces_;
-}
-
-bool StoreClient::knows(const Term& request) {
+void StoreClient::check_release() {
+  const Term request = tuple(atom("export_pieces"), Term());
   const auto answer = connection().rpc("supervisorring", "store", {request}, options_.timeout);
   if (!answer) throw admin::Refusal{ExitStatus::no_answer, answer.error()};
-  return !admin::exit_reason(*answer).is_atom("badarg");
+  if (admin::exit_reason(*answer).is_atom("badarg"))
+    throw admin::Refusal{ExitStatus::usage,
+                         "the node runs a release before 0.8: use the ringnode of that release"};
 }
 
-// That release knows neither snapshots nor the steps of a restore.
-bool StoreClient::is_of_0_4() { return !knows(tuple(atom("restore"), atom("view"))); }
-
 void StoreClient::stop_servers(const Term& scope) {
-  const Term request = tuple(atom("restore"), tuple(atom("stop_servers"), scope));
-  if (!knows(request)) return;
-  complete(request);
+  complete(tuple(atom("restore"), tuple(atom("stop_servers"), scope)));
   restart_stale();
 }
 
@@ -130,7 +119,7 @@ void StoreClient::reserve_epochs(std::int64_t epoch) {
 }
 
 void StoreClient::restart_stale() {
-  const Term view = is_of_0_4() ? Term() : complete(tuple(atom("restore"), atom("view")));
+  const Term view = complete(tuple(atom("restore"), atom("view")));
   ask(atom("restart_stale"), options_.timeout);
   if (view.is_tagged("ok", 2)) complete(tuple(atom("restore"), tuple(atom("settle"), view[1])));
 }
@@ -138,7 +127,7 @@ void StoreClient::restart_stale() {
 Term StoreClient::export_pages(Term cursor, const std::function<void(const Term&)>& take) {
   PieceJoiner joiner;
   while (!cursor.is_tagged("done", 2)) {
-    const Term page = ask(tuple(atom(knows_pieces() ? "export_pieces" : "export"), cursor));
+    const Term page = ask(tuple(atom("export_pieces"), cursor));
     if (!page.is_tagged("ok", 5) || !page[1].is_proper_list())
       throw admin::Refusal{ExitStatus::no_answer, admin::why_not_done(page)};
 

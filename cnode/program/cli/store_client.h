@@ -30,13 +30,11 @@ class StoreClient {
     return std::max<std::chrono::milliseconds>(std::chrono::seconds(30), options_.timeout);
   }
 
-  // Returns the number of records that the cluster has skipped. It also passes each of them to
-  // `on_skip`, unless the node is of release 0.7.
+  // Returns the number of records that the cluster has skipped, and passes each to `on_skip`.
   std::size_t import(const Term& records, bool overwrites,
                      const std::function<void(const Term& record)>& on_skip);
-  // Sends the request, and tells whether the node knows it.
-  bool knows(const Term& request);
-  bool is_of_0_4();
+  // Refuses a node of a release before 0.8, which would fail halfway through a backup or restore.
+  void check_release();
   // Passes each page of the snapshot to `take`, and returns its epoch.
   Term export_pages(Term cursor, const std::function<void(const Term& records)>& take);
   // Returns {Bytes, [SideRow]} of one instant, or [] if nothing is saved.
@@ -44,7 +42,7 @@ class StoreClient {
   void reserve_epochs(std::int64_t epoch);
   // Returns when the children whose states were replaced have ended.
   void restart_stale();
-  // Returns when the servers on demand of that scope have ended, unless the node is of release 0.6.
+  // Returns when the servers on demand of that scope have ended.
   void stop_servers(const Term& scope);
   // Returns when no member handles a timer or message any more.
   void pause_deliveries();
@@ -58,12 +56,10 @@ class StoreClient {
   Term ask_to_import(const Term& request);
   // Returns ok, skipped or {wait, Text}.
   Term import_in_pieces(const Term& record, bool overwrites);
-  bool knows_pieces();
 
   const AdminOptions& options_;
   std::ostream& out_;
   std::optional<EiClient> client_;
-  std::optional<bool> knows_pieces_;
   Clock::time_point next_line_ = Clock::now() + kProgressInterval;
 };
 

@@ -6,7 +6,7 @@
 //
 // If `large` comes again before `last`, the record begins anew.
 //
-// For a command of release 0.7, the member joins the pieces itself.
+// For the request `export`, the member joins the pieces itself.
 #pragma once
 
 #include <optional>

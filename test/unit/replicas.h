@@ -55,7 +55,6 @@ class Replicas {
     std::unique_ptr<Replica> replica;
     bool hangs = false;
     std::size_t records_received = 0, bytes_received = 0;
-    Protocol protocol = Protocol::paged_rows;
   };
   using Link = std::pair<Member, Member>;
 
@@ -83,9 +82,8 @@ class Replicas {
     if (a == b || links.contains({a, b}) || !nodes[a].replica || !nodes[b].replica) return;
     links[{a, b}];
     links[{b, a}];
-    const Protocol protocol = std::min(nodes[a].protocol, nodes[b].protocol);
-    at(a).connected(b, protocol);
-    at(b).connected(a, protocol);
+    at(a).connected(b);
+    at(b).connected(a);
   }
   void disconnect(const Member& a, const Member& b) {
     if (!links.contains({a, b})) return;

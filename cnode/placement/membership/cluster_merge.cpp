@@ -92,7 +92,7 @@ void ClusterMerge::offer(ProcessContext& context) {
   offer_ = context.make_ref();
   const auto older = views_.older_cluster();
   if (!older || older->cluster != older_) return;
-  auto page = states_.read_page(from_, records_.protocol_of(older->member));
+  auto page = states_.read_page(from_);
   if (!page) return context.log(LogLevel::error, "cannot hand over the states: " + page.error());
   std::erase_if(page->records, [&](const store::Record& record) {
     if (!record.is_damaged()) return false;

@@ -65,8 +65,7 @@ store::Record ForeignStates::load_whole(const store::Record& head, store::Loads 
   return record;
 }
 
-Result<store::Page> ForeignStates::read_page(const store::Key& from,
-                                             store::Protocol protocol) const {
+Result<store::Page> ForeignStates::read_page(const store::Key& from) const {
   store::Replica& replica = records_.replica();
   const auto heads = replica.scan(from, kForeignPageRecords);
   if (!heads) return Error{heads.error()};
@@ -78,7 +77,7 @@ Result<store::Page> ForeignStates::read_page(const store::Key& from,
     std::vector<store::Record> parts;
     for (const store::RecordPtr& record : replica.group(head->key.name))
       if (has_state(*record) || epoch_in(*record) != nullptr)
-        parts.push_back(load_whole(*record, store::loads_for(protocol)));
+        parts.push_back(load_whole(*record, store::Loads::one_page));
     if (!page.records.empty() && std::ranges::any_of(parts, store::has_rows_apart)) break;
 
     for (store::Record& part : parts) page.records.emplace_back(std::move(part)).spend(budget);
@@ -282,7 +281,7 @@ void ForeignStates::take(ProcessContext& context, ClusterId from, store::Page pa
 Term ForeignStates::act(ProcessContext& context, DisplacedAction action,
                         const std::optional<ChildKey>& only, const store::Key& from) {
   const std::string prefix = stored_prefix(displaced_supervisor());
-  const auto page = read_page(std::max(from, store::Key{prefix, {}}), store::Protocol::paged_rows);
+  const auto page = read_page(std::max(from, store::Key{prefix, {}}));
   if (!page) throw Error{page.error()};
   std::set<std::string> asides;
   for (const store::Record& record : page->records)

@@ -29,7 +29,7 @@ class ForeignStates {
 
   // Returns the loaded states of some children, each with all its parts and its epoch. Only
   // `records`, `next` and `is_last` are set. A child whose side rows are apart has its own page.
-  Result<store::Page> read_page(const store::Key& from, store::Protocol) const;
+  Result<store::Page> read_page(const store::Key& from) const;
   // Answers ok once the states have committed. `clock` is what the pages up to this one cover.
   // Answers wait if it has asked for a higher view, in which the page has to be given again.
   using RowSources = std::function<RowSource(const store::SideRows&)>;

@@ -112,15 +112,8 @@ void ReplicaDriver::pause_disk(ProcessContext& context, bool is_paused) {
 std::optional<Term::Pair> ReplicaDriver::entry() const {
   if (settings_.has_database) return std::nullopt;
   const Term writer = integer(static_cast<std::int64_t>(replica_->next_dot().writer));
+  // Without the tag, a member of release 0.8 would send all rows of a record in one message.
   return Term::Pair{kRecordsTopic, tuple(atom(kPagedRows), writer)};
-}
-
-// Release 0.7 announces the bare writer, and takes any term for one.
-store::Protocol ReplicaDriver::protocol_of(const Term& node) const {
-  const auto known = connected_.find(node);
-  return known != connected_.end() && known->second.writer.is_tagged(kPagedRows, 2)
-             ? store::Protocol::paged_rows
-             : store::Protocol::whole_rows;
 }
 
 Result<bool> ReplicaDriver::on_hello(ProcessContext& context, const Term& node,
@@ -329,7 +322,7 @@ void ReplicaDriver::refresh_members() {
         !check_.other_store(node).empty() || views_.kinship_of(node) != Kinship::same)
       continue;
     known.is_peer = true;
-    replica_->connected(member_of(node), protocol_of(node));
+    replica_->connected(member_of(node));
   }
   for (auto& [node, known] : connected_) {
     const PeerInfo* const peer = peers_.find(node);

@@ -66,7 +66,6 @@ class ReplicaDriver final : public PeerTopic {
   bool has_disk() const { return options_.disk != nullptr; }
   // Writes may commit without this member, so a read needs a barrier.
   bool may_lag() const { return !group_.voters.empty(); }
-  store::Protocol protocol_of(const Term& node) const;
 
   // ---- requests --------------------------------------------------------------------------------
   // Error: it is not written.

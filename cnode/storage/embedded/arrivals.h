@@ -6,7 +6,6 @@
 // A record with more than a page of rows travels without them. Its source adds a *patch* if it
 // remembers which rows have changed since the receiver's clock (edit_log.h), and the receiver
 // checks that against the digest. Otherwise the receiver fetches the rows that differ (row_pull.h).
-// A member of release 0.7 gets and sends all rows in one message.
 #pragma once
 
 #include <list>

@@ -274,18 +274,17 @@ std::optional<SideRowEdits> LocalCopy::patch_for(const Key& key, const Version& 
                : std::nullopt;
 }
 
-Page LocalCopy::page_for(const Fetch& fetch, Protocol protocol) {
-  const Loads loads = loads_for(protocol);
+Page LocalCopy::page_for(const Fetch& fetch) {
   const History& history = header().history;
   Page page{.id = fetch.id, .clock = clock(), .horizon = history.horizon};
   const auto known = history.known_to(fetch.clock, clock());
   if (fetch.needs_snapshot || !known || fetch.clock.meet(clock()).empty())
-    fill_snapshot(page, fetch, loads);
-  else fill_delta(page, fetch, loads, *known);
+    fill_snapshot(page, fetch);
+  else fill_delta(page, fetch, *known);
   return page;
 }
 
-void LocalCopy::fill_snapshot(Page& page, const Fetch& fetch, Loads loads) {
+void LocalCopy::fill_snapshot(Page& page, const Fetch& fetch) {
   page.is_snapshot = true;
   page.from = fetch.snapshot_from;
   page.total = header().records;
@@ -294,13 +293,13 @@ void LocalCopy::fill_snapshot(Page& page, const Fetch& fetch, Loads loads) {
   PageBudget budget(limits_, growth);
   for (const RecordPtr& record : table_.from(page.from, count + 1)) {
     if (budget.is_spent() || page.records.size() == count) return void(page.next = record->key);
-    page.records.emplace_back(load(*record, fetch.clock, loads)).spend(budget);
+    page.records.emplace_back(load(*record, fetch.clock, Loads::one_page)).spend(budget);
   }
   page.is_last = true;
 }
 
 // A record that changes meanwhile moves to the end, so the last page makes the delta complete.
-void LocalCopy::fill_delta(Page& page, const Fetch& fetch, Loads loads, Position start) {
+void LocalCopy::fill_delta(Page& page, const Fetch& fetch, Position start) {
   const std::size_t growth = std::clamp<std::size_t>(fetch.growth, 1, limits_.max_page_growth);
   const std::size_t count = growth * limits_.page_records;
   page.delta = {start, start < fetch.delta.start ? start : std::max(start, fetch.delta.position)};
@@ -313,7 +312,7 @@ void LocalCopy::fill_delta(Page& page, const Fetch& fetch, Loads loads, Position
         page.is_last = false;
         break;
       }
-      page.records.emplace_back(load(*record, fetch.clock, loads)).spend(budget);
+      page.records.emplace_back(load(*record, fetch.clock, Loads::one_page)).spend(budget);
     }
     page.delta.position = record->position;
   }

@@ -52,10 +52,6 @@ struct MissingRows {
   bool may_patch = false;      // The version replaces that of this branch.
 };
 
-constexpr Loads loads_for(Protocol protocol) {
-  return protocol == Protocol::paged_rows ? Loads::one_page : Loads::all_rows;
-}
-
 class LocalCopy {
  public:
   LocalCopy(Disk& disk, const Limits& limits) : table_(disk, limits), limits_(limits) {}
@@ -86,7 +82,7 @@ class LocalCopy {
   void before_change(Observer observer) { before_change_ = std::move(observer); }
 
   // ---- catching up -----------------------------------------------------------------------------
-  Page page_for(const Fetch&, Protocol);
+  Page page_for(const Fetch&);
   // Finds a branch for each version whose rows are apart and needed, and returns the first that has
   // none. A version that is taken without one is damaged. REQUIRES: take() follows at once.
   std::optional<MissingRows> place_rows(Record& theirs, const Clock& their_clock);
@@ -150,8 +146,8 @@ class LocalCopy {
   void put(const Record& old, Record);
   void merge_into(const Record& old, const Record& theirs, const Clock& their_clock,
                   AbsentFloors = {});
-  void fill_snapshot(Page&, const Fetch&, Loads);
-  void fill_delta(Page&, const Fetch&, Loads, Position start);
+  void fill_snapshot(Page&, const Fetch&);
+  void fill_delta(Page&, const Fetch&, Position start);
   void take_snapshot(const Page&, AbsentFloors);
   void adopt(const Clock&);
 

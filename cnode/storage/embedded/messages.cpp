@@ -46,7 +46,7 @@ void fields(auto& io, Is<Record> auto& record) {
 
 void fields(auto& io, Is<SideRowEdits> auto& edits) { io(edits.erase, edits.put); }
 
-// This ends a message. Without rows that are apart, it has no bytes, as in release 0.7.
+// This ends a message. Without rows that are apart, it has no bytes.
 static void rows_apart(Encoder& out, std::span<const Record> records) {
   const auto is_apart = [](const Version& each) { return each.side_rows.apart && !each.damaged; };
   const auto has_any = [&](const Record& each) {

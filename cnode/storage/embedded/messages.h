@@ -80,9 +80,6 @@ struct Copy {
   Clock clock;
 };
 
-// Release 0.7 knows neither rows that are apart, nor the next three messages.
-enum class Protocol : bool { whole_rows, paged_rows };
-
 // The sender is about to write a version with these side rows, and holds them for FetchRows.
 struct Offer {
   Key key;

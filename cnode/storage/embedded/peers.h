@@ -43,7 +43,6 @@ struct LostWrites {
 
 // A member that is connected. All of it is forgotten when that member reconnects or restarts.
 struct Peer {
-  Protocol protocol = Protocol::paged_rows;
   std::optional<Status> status;  // the last one. Until the first, other messages are ignored
   ViewId view = ViewId::none;
   Clock clock;  // all that it is known to have

@@ -132,7 +132,7 @@ std::optional<Error> Replica::append(HeldRows& draft, const std::vector<SideRow>
 
 void Replica::offer(const HeldRowsPtr& draft, Instant now) {
   for (auto& [member, peer] : peers_.all) {
-    if (!draft->sum.exist() || !peer.is_whole() || peer.protocol != Protocol::paged_rows) continue;
+    if (!draft->sum.exist() || !peer.is_whole()) continue;
     peer.loans.offer(draft, now);
     peers_.send(member, Offer{draft->key, draft->sum});
   }
@@ -227,8 +227,8 @@ void Replica::activated(Epoch epoch) {
   copy_.table().change_header().fence = {first.second, epoch};
 }
 
-void Replica::connected(const Member& member, Protocol protocol) {
-  send_status(member, peers_.all[member] = {protocol}, Asks::yes);
+void Replica::connected(const Member& member) {
+  send_status(member, peers_.all[member] = {}, Asks::yes);
 }
 
 void Replica::send_status(const Member& member, Peer& peer, Asks asks) {
@@ -273,7 +273,7 @@ void Replica::handle(const Member& member, Peer& peer, Status& status, Instant n
   if (status.writer == writer_ || status.clock.of(writer_) > outbox_.last()) return;
   // Each start has a new writer, and what the last one confirmed from memory may be gone.
   const bool is_first = !peer.status || peer.writer() != status.writer;
-  if (is_first) peer = {.protocol = peer.protocol, .at_first = status.clock};
+  if (is_first) peer = {.at_first = status.clock};
   if (is_first || status.asks) send_status(member, peer, Asks::no);
   if (is_first) outbox_.begin_with(peer);
   if (status.asks) disk_writes_.hurry();
@@ -317,7 +317,7 @@ void Replica::handle(const Member& member, Peer& peer, const Fetch& fetch, Insta
   peer.unanswered = fetch;
   if (header().copy_state == CopyState::partial) return;
   attempt([&] {
-    Page page = copy_.page_for(fetch, peer.protocol);
+    Page page = copy_.page_for(fetch);
     peer.unanswered.reset();
     peer.loans.lend(page, now);
     peers_.send(member, std::move(page));
@@ -364,7 +364,7 @@ void Replica::replay_inboxes(const Clock& of_page) {
 
 void Replica::handle(const Member& member, Peer& peer, const Repair& repair, Instant now) {
   if (header().copy_state != CopyState::whole) return;
-  Copy copy{load(*find(repair.key), loads_for(peer.protocol)), clock()};
+  Copy copy{load(*find(repair.key), Loads::one_page), clock()};
   peer.loans.lend(copy, now);
   peers_.send(member, std::move(copy));
 }

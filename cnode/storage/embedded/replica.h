@@ -88,7 +88,7 @@ class Replica {
   void set_group(Group);
   // The member is active in its view, which has voters and begins with that epoch.
   void activated(Epoch);
-  void connected(const Member&, Protocol = Protocol::paged_rows);
+  void connected(const Member&);
   void disconnected(const Member& member) { peers_.all.erase(member); }
   void received(const Member&, Message, Instant now);
   // Applies a change that another member has relayed, if it is its writer's next one.

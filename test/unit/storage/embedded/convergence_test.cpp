@@ -16,7 +16,6 @@ class RandomRun : public Replicas {
       limits.page_rows = 1 + below(6);
       limits.few_row_bytes = below(40);
       limits.edit_log_bytes = below(40'000);
-      if (below(4) == 0) nodes["d"].protocol = Protocol::whole_rows;
     }
     limits.page_records = 2 + below(6);
     limits.ticks_per_age = below(2) == 0 ? 1 : 1'000;

@@ -10,7 +10,6 @@
 -define(CLOCK_SKEW_MS, 30000).
 
 %% Adds the servers that wait for a call, the processes for which its caller works, and its meta.
-%% Release 0.7 ignores a field that is no list of callers.
 -spec wrap([supervisorring:child_name()], Callers :: [pid()], supervisorring_meta:meta(),
            Call :: tuple()) -> tuple().
 wrap([], [], none, Call) -> Call;
@@ -21,7 +20,7 @@ wrap(Blocked, Callers, Meta, Call) ->
 %% Returns the servers that wait for a call, and the call itself.
 -spec unwrap(Message :: term()) -> {[supervisorring:child_name()], Call :: term()}.
 unwrap({'$request', {'$blocked', Blocked}, _, _, _, Call}) -> {Blocked, Call};
-%% The dispatcher has no envelope, since a C++ server of release 0.7 would not recognize it there.
+%% The dispatcher has no envelope, so its meta stands beside the mode.
 unwrap({'$request', Key, Expires, Keep, {Mode, _Meta}, Request}) ->
     {[], {'$request', Key, Expires, Keep, Mode, Request}};
 unwrap(Call) -> {[], Call}.

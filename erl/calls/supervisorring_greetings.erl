@@ -1,7 +1,7 @@
 %% Knows which gates of other members are there to answer a request that comes without a monitor.
 %%
 %% The location cache (supervisorring_places) owns the table. It greets each gate once, and monitors
-%% it for all callers. A gate of release 0.7 ignores the greeting, as it would those requests.
+%% it for all callers.
 -module(supervisorring_greetings).
 
 -export([new/0, is_answered/1, handle/1]).

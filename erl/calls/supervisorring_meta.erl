@@ -16,8 +16,7 @@
 -compile({no_auto_import, [get/0]}).
 
 -type meta() :: binary() | none.
-%% A cast has this form only on its way through one node, since release 0.7 would pass it to the
-%% handler as it is.
+%% A cast has this form only on its way through one node.
 -type cast() :: {'$meta', binary(), Request :: term()} | (Request :: term()).
 -export_type([meta/0]).
 
@@ -123,7 +122,7 @@ cast_for(Sup, Pid, {'$meta', Bytes, Request}) when is_binary(Bytes), node(Pid) =
 cast_for(_Sup, _Pid, Cast) ->
     bare_cast(Cast).
 
-%% Returns the call that leaves a cast with a gate. One of release 0.7 reads {now, _} as `now'.
+%% Returns the call that leaves a cast with a gate.
 -spec gate_request(supervisorring:child_name(), cast()) -> tuple().
 gate_request(Key, Cast) ->
     case unwrap_cast(Cast) of

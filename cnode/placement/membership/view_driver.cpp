@@ -547,12 +547,11 @@ void ViewDriver::bootstrap(ProcessContext& context) {
 
 // ---- the policy ------------------------------------------------------------------------------
 
-// The members of a view change their policy one after the other. A member of release 0.7 would not
-// know that it is kept apart, and the others would wait for it.
+// The members of a view change their policy one after the other.
 bool ViewDriver::has_other_policy(const Term& node) const {
   const PeerInfo* const peer = peers_.find(node);
   return peer != nullptr && peer->hello && peer->policy() != settings_.partitions &&
-         !peer->is_last_release && !settings_.has_database && !has_older_members() &&
+         !settings_.has_database && !has_older_members() &&
          (view() == nullptr || view()->find(node) == nullptr);
 }
 

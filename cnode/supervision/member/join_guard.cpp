@@ -258,7 +258,7 @@ bool JoinGuard::has_fallback(const Term& supervisor) const {
   bool is_found = false;
   for (const RemoteSupervisor& found : found_) {
     const PeerInfo* const peer = parts_.peers.find(found.member);
-    if (peer == nullptr || !peer->hello || peer->is_last_release) return false;
+    if (peer == nullptr || !peer->hello) return false;
     const auto set = peer->hello->members.find(supervisor);
     const bool may_own = set == peer->hello->members.end() ||
                          std::ranges::count(set->second.nodes, found.member) > 0;

@@ -1,15 +1,13 @@
 defmodule Chaos.Readme do
   @moduledoc "Reads the examples of a checkout's README, so that the tests run what it shows."
 
-  # The guide has the README's server in C++. In a checkout of 0.7, it is in no folder.
-  @pages ~w(README.md guides/**/cpp-workers.md)
+  # The guide has the README's server in C++.
+  @pages ~w(README.md guides/cpp/cpp-workers.md)
 
   @doc "Returns the first code block with the language tag that contains the text."
   @spec block(Path.t(), String.t(), String.t()) :: String.t()
   def block(checkout, tag, text) do
-    # An earlier release is built below ~/.cache.
-    files = Enum.flat_map(@pages, &Path.wildcard("#{checkout}/#{&1}", match_dot: true))
-    pages = Enum.map_join(files, &File.read!/1)
+    pages = Enum.map_join(@pages, &File.read!(Path.join(checkout, &1)))
 
     ~r/^```#{tag}\n(.*?)^```/ms
     |> Regex.scan(pages, capture: :all_but_first)

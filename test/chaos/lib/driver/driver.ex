@@ -96,8 +96,7 @@ defmodule Chaos.Driver do
     holders
   end
 
-  # It depends on the order in which the members have come. A ring with PostgreSQL names none, and
-  # neither does a member of the last release.
+  # It depends on the order in which the members have come. A ring with PostgreSQL names none.
   defp tie_breaker(members) do
     case members |> Enum.map(&Cluster.status/1) |> Enum.map(&tie_breaker_in/1) |> Enum.uniq() do
       [node] when node != :none -> Member.of(node)

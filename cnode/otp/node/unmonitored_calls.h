@@ -7,9 +7,9 @@
 //
 // The child gets an ordinary `'$gen_call'`. When the caller's location cache reports its exit, the
 // caller sets a monitor after all. If the `noproc` has not come before the answer to that, the
-// request arrived in time, and the call exits with the child's reason. Legacy nodes and those of
-// release 0.7 do not answer whether they take such calls, so calls to them have their own monitors.
-// So does a call to a node that has been quiet for 20 ms.
+// request arrived in time, and the call exits with the child's reason. Legacy nodes do not answer
+// whether they take such calls, so calls to them have their own monitors. So does a call to a node
+// that has been quiet for 20 ms.
 #pragma once
 
 #include "supervisorring/term.h"

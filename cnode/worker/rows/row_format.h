@@ -2,7 +2,7 @@
 // names sort as their keys do. docs/internals/formats.md has the format.
 //
 // A row counts as at least 256 bytes. That bounds their number, since a backup file has all rows of
-// a server in one record, and a member of release 0.7 takes them in one message.
+// a server in one record.
 //
 // rows_SUITE checks these invariants:
 //   1. The size in a stored record is that of its stored rows.

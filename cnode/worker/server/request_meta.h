@@ -23,7 +23,7 @@ inline constexpr std::size_t kMaxBytes = 4096;
 Result<Term> of_map(const Term& map);
 // The map is empty if the bytes are none.
 Term to_map(const Term& meta);
-// Returns the meta in {Usual, Meta}, which stands in a field that release 0.7 only compares.
+// Returns the meta in {Usual, Meta}, which stands in the place of a field's usual value.
 inline Term in_field(const Term& field) {
   return field.is_tuple(2) && field[1].is_binary() ? field[1] : Term();
 }
@@ -31,8 +31,7 @@ inline Term field(const Term& usual, const Term& meta) {
   return meta.is_nil() ? usual : tuple(usual, meta);
 }
 
-// The request of a cast has this form only on its way through one node, since release 0.7 would
-// pass it to the handler as it is.
+// The request of a cast has this form only on its way through one node.
 inline Term wrap_cast(const Term& meta, const Term& request) {
   return meta.is_nil() ? request : tuple(atom("$meta"), meta, request);
 }

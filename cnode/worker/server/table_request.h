@@ -84,7 +84,7 @@ struct Next {
 
 struct RunHandler {
   Term callback, bytes;  // as in a TimerBody
-  Term meta = {};        // It travels in the ServerCall, since release 0.7 takes only a pair here.
+  Term meta = {};        // It travels in the ServerCall, since a job is a pair on the wire.
 };
 struct DeleteServer {};
 

@@ -7,7 +7,7 @@ std::string BackendCheck::other_store(const Term& node) const {
   if (!there || !(there->hello || there->has_no_such_process)) return "";
   if (there->is_outdated)
     return to_text(node) +
-           " runs a release before 0.7 (upgrade all members to 0.7 first, or stop them all and "
+           " runs a release before 0.8 (upgrade all members to 0.8 first, or stop them all and "
            "then upgrade)";
   const Term own = database_ ? database_->name() : Term();
   if (own.is_nil() != there->store.is_nil())

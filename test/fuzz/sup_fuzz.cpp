@@ -146,7 +146,7 @@ std::vector<std::string> fuzz_seeds() {
         "{gen_server,start_link,[{local,n},'Elixir.Counter',[],[]]}",
         "{m,f,[[{name,n},x]]}",
         "{c1, 7, {offer, {c1,{m,f,[]},permanent,1,worker,[m]}, ask, true}}",
-        "{c1, 7, {commit, [], {state}, []}}",
+        "{c1, 7, {commit, [], {state}, [], [], 5, false}}",
         "{c1, 7, {taken, true}}",
         "{prepare, 1, 0, ['a@h', 'b@h']}",
         "{renew, 5}",

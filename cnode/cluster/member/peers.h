@@ -24,11 +24,9 @@ struct PeerInfo {
   bool leaving = false;              // it hands its children over
   Term key;                          // that it was told, see PeerHello
   Term store = {};                   // as Database::name() gives it, or [] for the embedded store
-  // It runs a release before 0.7, and shares only the gossip with this member.
+  // It runs a release before 0.8, and shares only the gossip with this member.
   bool is_outdated = false;
   bool is_heard = false;  // A message has come since LinkWatch last looked.
-  // It runs release 0.7. So it keeps its own policy, and knows no histories or fallbacks.
-  bool is_last_release = false;
   std::optional<PartitionPolicy> partitions_setting = {};
 
   // REQUIRES: `hello` is set.

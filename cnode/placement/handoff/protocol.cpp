@@ -25,16 +25,12 @@ History read_history(const Term& term) {
 
 // The intent `shadow` never travels.
 struct StepWriter {
-  Grammar grammar;
-
   Term operator()(const Offer& offer) const {
     return tuple(atom(offer.is_fallback ? "fallback_offer" : "offer"), offer.spec,
                  offer.holder.is_pid() ? offer.holder : atom(kIntents[offer.intent == Intent::ask]),
                  Term::boolean(offer.native));
   }
   Term operator()(const Commit& commit) const {
-    if (grammar == Grammar::last_release)
-      return tuple(atom("commit"), commit.candidate, commit.state, commit.lineage, commit.claim);
     return tuple(atom("commit"), commit.candidate, commit.state, commit.lineage, commit.claim,
                  history_term(commit.history), Term::boolean(commit.outranks));
   }
@@ -48,8 +44,6 @@ struct StepWriter {
   }
   Term operator()(const Running& step) const {
     const Instance& it = step.instance;
-    if (grammar == Grammar::last_release)
-      return tuple(atom("running"), it.pid, it.access, Term::boolean(it.native), step.lineage);
     return tuple(atom("running"), it.pid, it.access, Term::boolean(it.native), step.lineage,
                  history_term(step.history));
   }
@@ -61,12 +55,7 @@ struct StepWriter {
 
 Commit read_commit(const Term& step) {
   if (!step[2].is_nil() && !step[2].is_tuple(1)) throw BadTerm("expected a step of a handoff");
-  Commit commit{step[1], step[2], step[3], step[4]};
-  if (step.is_tuple(7)) {
-    commit.history = read_history(step[5]);
-    commit.outranks = step[6].is_atom("true");
-  }
-  return commit;
+  return {step[1], step[2], step[3], step[4], read_history(step[5]), step[6].is_atom("true")};
 }
 
 Step read_step(const Term& step) {
@@ -74,13 +63,12 @@ Step read_step(const Term& step) {
       is_fallback || step.is_tagged("offer", 4))
     return Offer{step[1], step[2].is_atom("ask") ? Intent::ask : Intent::start,
                  step[3].is_atom("true"), step[2].is_pid() ? step[2] : Term(), is_fallback};
-  if (step.is_tagged("commit", 5) || step.is_tagged("commit", 7)) return read_commit(step);
+  if (step.is_tagged("commit", 7)) return read_commit(step);
   if (step.is_atom("open")) return Open{};
   if (step.is_atom("abort")) return Abort{};
   if (step.is_atom("vacant")) return Vacant{};
   if (step.is_tagged("started", 4)) return Started{read_instance(step)};
   if (step.is_tagged("held", 4)) return Started{read_instance(step), true};
-  if (step.is_tagged("running", 5)) return Running{read_instance(step), step[4]};
   if (step.is_tagged("running", 6))
     return Running{read_instance(step), step[4], read_history(step[5])};
   if (step.is_tagged("refused", 2)) return Refused{step[1]};
@@ -90,9 +78,9 @@ Step read_step(const Term& step) {
 
 }  // namespace
 
-Term to_term(const Message& message, Grammar grammar) {
+Term to_term(const Message& message) {
   return tuple(message.id, integer(static_cast<std::int64_t>(message.number)),
-               std::visit(StepWriter{grammar}, message.step));
+               std::visit(StepWriter{}, message.step));
 }
 
 Message read_message(const Term& term) {

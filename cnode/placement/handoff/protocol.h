@@ -35,8 +35,7 @@ struct Instance {
   bool native = false;  // a C++ child
 };
 
-// For how long an instance has run, together with those that have handed it their state. A member
-// of release 0.7 does not say.
+// For how long an instance has run, together with those that have handed it their state.
 using History = std::optional<Duration>;
 
 // ---- messages --------------------------------------------------------------------------------
@@ -100,9 +99,7 @@ struct Message {
   Step step;
 };
 
-// Release 0.7 refuses the steps that have further fields.
-enum class Grammar : bool { last_release, current };
-Term to_term(const Message&, Grammar = Grammar::current);
+Term to_term(const Message&);
 Message read_message(const Term&);  // throws BadTerm
 
 // ---- commands --------------------------------------------------------------------------------

@@ -267,9 +267,8 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
     hello.key = peer->second.key;
     if (peer->second.is_outdated) hello.supervisors.clear();
   }
-  // Without these, a member of release 0.7 would save no rows, and skip this one in a restore.
-  std::vector<Term::Pair> entries{{atom("rows"), Term::boolean(true)},
-                                  {atom("stops_servers"), Term::boolean(true)}};
+  // Without this, a member of release 0.8 would take this one for outdated.
+  std::vector<Term::Pair> entries{{atom("rows"), Term::boolean(true)}};
   for (const PeerTopic* topic : parts_.topics)
     if (auto entry = topic->entry()) entries.push_back(std::move(*entry));
   hello.entries = Term::map(std::move(entries));
@@ -385,14 +384,13 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   peer.hello = hello;
   peer.hello->entries = Term();  // the topics keep what they need of them
   peer.legacy = false;
-  peer.is_outdated = hello.entries.find("rows") == nullptr;
+  const Term* const setting = hello.entries.find("setting");
+  peer.is_outdated = setting == nullptr;
   if (peer.is_outdated) {
     peer.hello->supervisors.clear();
     peer.hello->members.clear();
     peer.hello->named.emplace();
   }
-  const Term* const setting = hello.entries.find("setting");
-  peer.is_last_release = setting == nullptr;
   peer.partitions_setting = setting != nullptr ? read_policy(*setting) : peer.policy();
   const Term* const store = hello.entries.is_map() ? hello.entries.find("store") : nullptr;
   peer.store = store ? *store : Term();

@@ -6,9 +6,9 @@
 // libraries. Messages about children go to the child manager of their supervisor. Grammar:
 // cluster/member/peer_messages.h.
 //
-// A member whose hello lacks `rows` is outdated: it runs a release before 0.7. Only its hello and
-// its gossip are read, and each side sees the other without supervisors, so that neither hands it a
-// child.
+// A member whose hello lacks `setting` is outdated: it runs a release before 0.8. Only its hello
+// and its gossip are read, and each side sees the other without supervisors, so that neither hands
+// it a child.
 #pragma once
 
 #include <deque>

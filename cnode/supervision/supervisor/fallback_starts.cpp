@@ -9,14 +9,13 @@ namespace supervisorring {
 
 bool can_be_fallback(const Peers& peers, const Term& node, const Term& supervisor) {
   const PeerInfo* const peer = peers.find(node);
-  return peer != nullptr && peer->is_beam() && !peer->is_last_release && !peer->leaving &&
-         peer->hello->runs(supervisor);
+  return peer != nullptr && peer->is_beam() && !peer->leaving && peer->hello->runs(supervisor);
 }
 
 bool all_know_fallbacks(const Peers& peers) {
   return std::ranges::none_of(peers.ring.up(), [&](const Term& node) {
     const PeerInfo* const peer = peers.find(node);
-    return peer != nullptr && (peer->legacy || peer->is_last_release);
+    return peer != nullptr && peer->legacy;
   });
 }
 

@@ -422,9 +422,7 @@ void ManagerProcess::queue_step(ProcessContext& context, const handoff::Send& se
   const auto* const commit = std::get_if<handoff::Commit>(&send.message.step);
   const bool alone = commit && !commit->state.is_nil();
   if (alone) flush(context);
-  const PeerInfo* const peer = parts_.peers.find(send.node);
-  const handoff::Grammar grammar{peer != nullptr && !peer->is_last_release};
-  steps_[send.node].push_back(to_term(send.message, grammar));
+  steps_[send.node].push_back(to_term(send.message));
   if (alone) flush(context);
 }
 

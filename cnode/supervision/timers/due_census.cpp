@@ -97,10 +97,6 @@ void DueCensus::adopt(const Term& by_supervisor) {
   }
 }
 
-std::optional<Term::Pair> DueCensus::entry() const {
-  return Term::Pair{atom(kCensusTopic), Term::boolean(true)};
-}
-
 Result<bool> DueCensus::on_hello(ProcessContext& context, const Term& node,
                                  const Term& /*entries*/) {
   if (precedes(context.node_name(), node)) listeners_.insert(node);

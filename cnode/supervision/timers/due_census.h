@@ -26,7 +26,6 @@ class DueCensus final : public PeerTopic {
   // absent while the first count that has found such rows is under way.
   std::vector<Term::Pair> figures(const Term& supervisor) const;
 
-  std::optional<Term::Pair> entry() const override;
   Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override;

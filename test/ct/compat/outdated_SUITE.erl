@@ -1,4 +1,4 @@
-%% Members of the releases before 0.7 are kept apart, and upgrade with a stop. Such a member is
+%% Members of the releases before 0.8 are kept apart, and upgrade with a stop. Such a member is
 %% played by the legacy gossip and a process that says that release's hello.
 -module(outdated_SUITE).
 -include_lib("stdlib/include/assert.hrl").
@@ -13,7 +13,7 @@
 -define(QUORUM, #{join => connected, partitions => quorum, cluster_size => 3}).
 -define(KEEP_ALL, #{join => connected, partitions => keep_all}).
 -define(IDS, lists:seq(1, 20)).
--define(ADVICE, " runs a release before 0.7 (upgrade all members to 0.7 first, or stop them all").
+-define(ADVICE, " runs a release before 0.8 (upgrade all members to 0.8 first, or stop them all").
 
 suite() -> [{timetrap, {seconds, 90}}].
 
@@ -44,7 +44,9 @@ hellos() ->
      {"release4", #{key => make_ref(), views => 7, cluster => {0, unfounded}}},
      {"release5", #{key => make_ref(), views => 7, cluster => {0, unfounded}, amends => true}},
      {"release6", #{key => make_ref(), views => 7, cluster => {0, unfounded}, amends => true,
-                    census => true}}].
+                    census => true}},
+     {"release7", #{key => make_ref(), views => 7, cluster => {0, unfounded}, census => true,
+                    rows => true, stops_servers => true}}].
 
 kept_apart(#{partitions := Policy} = Env, Hellos) ->
     [#{node := Node} = First | _] = Members = embedded_kit:ring(["x", "y"], Env),
@@ -75,7 +77,7 @@ a_newcomer_is_refused(Env, Node) ->
         ++ [Arg || #{partitions := quorum} <- [Env], Arg <- ["--partitions", "quorum"]]
         ++ [Arg || #{store := Url} <- [Env], Arg <- ["--store", Url]],
     {Status, Text} = ring_cluster:command(ring_cluster:run_args("z") ++ Args),
-    ?assert(Status > 0 andalso has(Text, "not joining: .*runs a release before 0.7"), Text).
+    ?assert(Status > 0 andalso has(Text, "not joining: .*runs a release before 0.8"), Text).
 
 %% Their file `views' has neither replica ids nor the cluster's id.
 voters_of_0_3_upgrade_with_a_stop(_Config) ->

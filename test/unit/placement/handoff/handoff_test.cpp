@@ -428,8 +428,9 @@ TEST_F(HandoffWindow, IsEmptyAgainAfterItsMemberWasLost) {
 }
 
 TEST(HandoffMessages, OfAnotherShapeAreRefused) {
-  for (const char* text : {"hello", "{id, 1}", "{id, one, open}", "{id, 1, close}",
-                           "{id, 1, {started, no, pid, true}}", "{id, 1, {commit, [], state, []}}"})
+  for (const char* text :
+       {"hello", "{id, 1}", "{id, one, open}", "{id, 1, close}",
+        "{id, 1, {started, no, pid, true}}", "{id, 1, {commit, [], state, [], [], [], false}}"})
     EXPECT_THROW(read_message(T(text)), BadTerm) << text;
 }
 

@@ -176,7 +176,7 @@ TEST_F(PortRingTest, ItSaysHelloAsABeam) {
   input("{nodeup, p@h}");
   for (const char* part :
        {"{send,{supervisorring_peer,p@h},{supervisorring_peer,<b@h.3.0>,{hello,1,#{"
-        "census => true,cluster => {0,unfounded},deliveries => running,format => 25,key => #Ref<",
+        "cluster => {0,unfounded},deliveries => running,format => 25,key => #Ref<",
         ">,kind => beam,records => ", ",supervisors => [],views => "})
     EXPECT_NE(text().find(part), std::string::npos) << text();
 }

@@ -20,8 +20,6 @@ namespace {
 struct Mapping {
   std::uintptr_t begin = 0, end = 0;
   int protection = PROT_READ;
-
-  bool has_code() const { return (protection & PROT_EXEC) != 0; }
 };
 
 // Returns the private mappings that can be read. A line of the kernel's list is:
@@ -82,16 +80,11 @@ void* load_private_copy(const std::string& file, void* (*load)(const std::string
   if (handle == nullptr || !std::ranges::includes(threads_before, running_threads())) return handle;
 
   std::error_code error;
-  const std::string folder = fs::canonical(file, error).remove_filename();
-  if (error) return handle;
+  const std::string path = fs::canonical(file, error);
+  if (error || mapped_before.contains(path)) return handle;
 
-  for (const auto& [path, mappings] : mappings_by_file()) {
-    const bool is_new_library = path.starts_with(folder) && !mapped_before.contains(path) &&
-                                std::ranges::any_of(mappings, &Mapping::has_code);
-    if (is_new_library &&
-        (fs::status(path, error).permissions() & fs::perms::owner_write) != fs::perms::none)
-      std::ranges::for_each(mappings, replace_by_copy);
-  }
+  if ((fs::status(path, error).permissions() & fs::perms::owner_write) != fs::perms::none)
+    std::ranges::for_each(mappings_by_file()[path], replace_by_copy);
   return handle;
 }
 

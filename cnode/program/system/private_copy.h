@@ -1,8 +1,8 @@
 // Loads a shared library so that overwriting its file, as cp does, cannot crash this process.
 //
 // The loader maps the file itself, which keeps $ORIGIN, debuggers and core files working. Its pages
-// are then replaced by anonymous copies, and so are those of the libraries from its folder that
-// were loaded with it. Only Linux can do that.
+// are then replaced by anonymous copies. The libraries that it links stay mapped from their
+// files, since they may have hundreds of megabytes. Only Linux can do that.
 #pragma once
 
 #include <string>

@@ -15,7 +15,7 @@ suite() -> [{timetrap, {seconds, 90}}].
 
 all() ->
     [types_of_the_same_name_stay_apart, a_class_that_is_registered_twice_is_reported,
-     cp_over_a_library_and_its_helper_does_no_harm, reloads_lose_nothing_under_keep_all,
+     cp_over_a_library_does_no_harm, reloads_lose_nothing_under_keep_all,
      reloads_lose_nothing_under_quorum, reloads_lose_nothing_with_postgres,
      a_library_that_does_not_load_is_not_reloaded, a_store_in_memory_refuses_a_reload].
 
@@ -44,17 +44,13 @@ a_class_that_is_registered_twice_is_reported(_Config) ->
     eventually(fun() -> voters_kit:has(dropin_kit:lines(A), Report) end, true, ?MS),
     eventually(fun() -> voters_kit:has(ring_cluster:log(CNode), Report) end, true, ?MS).
 
-%% The loader finds the second library through $ORIGIN, and the entry point in it.
-cp_over_a_library_and_its_helper_does_no_harm(_Config) ->
-    Helper = copy(hall(), "libhelper.so"),
-    Library = filename:join(ring_cluster:dir(), "outer.so"),
-    "" = os:cmd(["g++ -shared -o ", Library, " -L", ring_cluster:dir(),
-                 " -Wl,--no-as-needed,-rpath,'$ORIGIN' -lhelper"]),
+cp_over_a_library_does_no_harm(_Config) ->
+    Library = copy(hall(), "hall.so"),
     A = member([Library], #{}),
     #{seats := 1} = add(A, hall),
     Program = in(A, fun ring_cluster:program_pid/0),
 
-    [ok = file:write_file(File, "half of a copy") || File <- [Library, Helper]],
+    ok = file:write_file(Library, "half of a copy"),
     ?assertMatch(#{seats := 2}, add(A, hall)),
     ?assertEqual(Program, in(A, fun ring_cluster:program_pid/0)).
 

@@ -5,11 +5,11 @@
 %% [
 %%   app: :my_app,
 %%   compilers: [:supervisorring | Mix.compilers()],
-%%   supervisorring: [cxxflags: ["-g"], ldflags: ["-lz"]]
+%%   supervisorring: [cxxflags: ["-Wall"], ldflags: ["-lz"]]
 %% ]
 %% '''
 %% It builds the `.cpp', `.cc' and `.cxx' files below `c_src/' into `priv/workers/APP.so', with
-%% `-O2'. Exactly one of them has `SUPERVISORRING_WORKERS'. Each application of an umbrella, and
+%% `-O2 -g'. Exactly one of them has `SUPERVISORRING_WORKERS'. Each application of an umbrella, and
 %% each dependency, can have its own library.
 %%
 %% The options `cxxflags' and `ldflags' are empty by default. Each is a list, or one string as from

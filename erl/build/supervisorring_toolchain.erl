@@ -35,7 +35,7 @@ compile_command(#tools{compiler = Compiler, package = Package, cxxflags = Flags}
     Last = [<<Package/binary, "/prebuilt/include">>,
             <<Package/binary, "/_build/release/cnode/include">>
             | ["/opt/homebrew/include" || is_macos()]],
-    Compiler ++ ["-std=c++20", "-O2", "-fPIC", "-fvisibility=hidden", "-pthread",
+    Compiler ++ ["-std=c++20", "-O2", "-g", "-fPIC", "-fvisibility=hidden", "-pthread",
                  "-iquote", "c_src", "-I", <<Package/binary, "/cnode/include">>]
         ++ lists:append([["-idirafter", Folder] || Folder <- Last]) ++ Flags.
 

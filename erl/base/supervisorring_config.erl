@@ -4,6 +4,7 @@
 
 -export([role/0, version/0, program/0, program_args/0, program_env/0, join/0, may_join_connected/0,
          log_level/0, lease_ms/0, leave_timeout_ms/0, has_quorum/0, joins_connected/0]).
+-export([worker_process_args/0]).
 
 -define(APP, supervisorring).
 
@@ -59,6 +60,11 @@ program_args() ->
         ++ ["--bootstrap=manual" || is_alive(), setting(bootstrap) =:= manual]
         ++ ["--no-sync" || setting(sync) =:= false]
         ++ ["--log-level", atom_to_list(log_level())].
+
+-spec worker_process_args() -> [string() | binary()].
+worker_process_args() ->
+    ["host", "--log-level", atom_to_list(log_level())
+     | lists:append([["--workers", Library] || Library <- setting(workers)])].
 
 %% The store's URL may have a password, and other users can read a program's arguments.
 -spec program_env() -> [{os:env_var_name(), os:env_var_value()}].

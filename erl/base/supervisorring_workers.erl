@@ -6,7 +6,7 @@
 
 -include_lib("kernel/include/file.hrl").
 
--export([library/2, mark/1, discover/0, discovered/0, stamps/1]).
+-export([library/2, mark/1, discover/0, discovered/0, stamps/1, may_have_class/1]).
 
 -type stamp() :: {Inode :: integer(), Size :: integer(), ModifiedAt :: integer()} | missing.
 -export_type([stamp/0]).
@@ -44,4 +44,21 @@ stamp(File) ->
     case file:read_file_info(File, [raw, {time, posix}]) of
         {ok, #file_info{inode = Inode, size = Size, mtime = Time}} -> {Inode, Size, Time};
         {error, _} -> missing
+    end.
+
+%% The port program asks this while the libraries load, so that a BEAM child need not wait for them.
+%% A class wins over a module, and its name is a string in its library. A name that a library
+%% computes is missed, and that child then runs the module until its next start.
+-spec may_have_class(module()) -> boolean().
+may_have_class(Module) ->
+    Name = <<(atom_to_binary(Module))/binary, 0>>,
+    Libraries = supervisorring_settings:get(workers),
+    code:ensure_loaded(Module) =/= {module, Module} orelse
+        lists:any(fun(Library) -> contains(Library, Name) end, Libraries).
+
+-spec contains(file:filename_all(), binary()) -> boolean().
+contains(File, Text) ->
+    case file:read_file(File) of
+        {ok, Bytes} -> binary:match(Bytes, Text) =/= nomatch;
+        {error, _} -> false
     end.

@@ -1,5 +1,5 @@
 %% Has a ringnode of its own load libraries of workers, before a member depends on them. A member
-%% whose port program cannot start would stop all its children.
+%% whose worker process cannot start runs no C++ child.
 -module(supervisorring_load_check).
 
 -export([check/2, check_built/3, stamp/0]).

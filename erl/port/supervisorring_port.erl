@@ -29,11 +29,12 @@
 
 -define(TICK_MS, 200).
 -define(SILENT_TICKS, 5).           % heartbeats come every 200 ms
--define(SILENT_TICKS_AT_START, 25). % loading the program and its workers
+-define(SILENT_TICKS_AT_START, 25). % loading the program and its files
 -define(FLUSH_MS, 1000).            % for the last log lines and messages
 -define(MIN_HEAP_WORDS, 16000).     % It keeps little, so its heap would fill with each frame.
 -define(PIPE_BYTES, 65536).
 -define(EXIT_MS, 10000).            % Only a disk that hangs takes so long.
+-define(LOAD_MS, 1000).             % The program waits so long for the first worker process.
 -define(TELL_TIMEOUT_MS, 25000).    % for all steps of a leave that follow the handoffs
 
 -record(state,
@@ -46,6 +47,7 @@
          node :: node() | undefined,           % this node's name when the program attached
          generation = 0 :: non_neg_integer(),
          orders :: supervisorring_orders:orders(),
+         workers = #{} :: #{Owner :: pid() => supervisorring_worker_port:group()},
          silent = 0 :: non_neg_integer(),      % ticks
          traffic = 0 :: non_neg_integer(),     % at the last silent tick
          cpu_ms = 0 :: integer(),              % likewise
@@ -53,7 +55,7 @@
          at_work_since = 0 :: integer(),       % its start, until it has attached
          short_lives = 0 :: non_neg_integer(),
          ready = false :: boolean(),
-         halted = none :: none | reload | {refused, Why :: term()}
+         halted = none :: none | {refused, Why :: term()}
                         | {halt, Status :: integer(), Why :: term()},
          sign_of_life :: integer(),            % of any generation
                 ticked_at :: integer(),
@@ -156,18 +158,17 @@ noreply(#state{inputs = Inputs} = State) ->
 
 handle({Port, {data, Frame}}, #state{port = Port} = State) ->
     handle_frame(Frame, flush(State#state{silent = 0, sign_of_life = now_ms()}));
+handle({?ORDER, {relay, Bytes}}, State) ->
+    lists:foldl(fun report/2, State, supervisorring_worker_port:pieces(Bytes));
+handle({?ORDER, {workers_up, #{port := Owner}} = Up}, #state{workers = Workers} = State) ->
+    report(case Workers of #{Owner := _} -> Up; #{} -> none end, State);
+handle({'EXIT', Owner, Reason}, #state{workers = Workers} = State)
+  when is_map_key(Owner, Workers) ->
+    {Group, Others} = maps:take(Owner, Workers),
+    report({workers_gone, Group, supervisorring_worker_port:describe(Reason)},
+           State#state{workers = Others});
 handle({?ORDER, Message}, State) ->
     take(Message, State);
-handle({'DOWN', Monitor, process, Object, Reason}, #state{orders = Orders} = State) ->
-    {Input, Orders1} = supervisorring_orders:down(Monitor, Object, Reason, Orders),
-    report(Input, State#state{orders = Orders1});
-handle({[alias | Alias], Reply}, #state{orders = Before} = State) ->
-    {Input, Orders} = supervisorring_orders:replied(Alias, {ok, Reply}, Before),
-    report(Input, State#state{orders = Orders});
-handle({called, Generation, Id, Result}, #state{orders = Orders} = State) ->
-    {Wanted, Orders1} = supervisorring_orders:called(Generation, Id, Orders),
-    report(case Wanted of true -> {called, Id, Result}; false -> none end,
-           State#state{orders = Orders1});
 handle({nodeup, Node, _Info}, State) ->
     supervisorring_tcp:limit_backoff(Node),
     case supervisorring_long_orders:can_be_member(Node) of
@@ -201,8 +202,9 @@ handle({'EXIT', Pid, killed}, #state{lease = ending} = State) when is_pid(Pid) -
     end_lease(helper_failed(Pid, killed, State));
 handle({'EXIT', Pid, Reason}, State) when is_pid(Pid), Reason =/= normal ->
     helper_failed(Pid, Reason, State);
-handle(_Late, State) ->
-    State.
+handle(Message, #state{orders = Before} = State) ->
+    {Input, Orders} = supervisorring_orders:outcome(Message, Before),
+    report(Input, State#state{orders = Orders}).
 
 helper_failed(Pid, Reason, #state{orders = Before} = State) ->
     case supervisorring_orders:helper_failed(Pid, Reason, Before) of
@@ -211,7 +213,8 @@ helper_failed(Pid, Reason, #state{orders = Before} = State) ->
     end.
 
 -spec terminate(term(), #state{}) -> ok.
-terminate(_Reason, #state{port = Port, process = Process}) ->
+terminate(_Reason, #state{port = Port, process = Process} = State) ->
+    _ = stop_workers(State),
     supervisorring_program:close(Port, Process),
     supervisorring_background:flush(?FLUSH_MS).
 
@@ -220,8 +223,7 @@ terminate(_Reason, #state{port = Port, process = Process}) ->
 start_program(#state{phase = down, lease = ending} = State) ->
     erlang:send_after(?TICK_MS, self(), start),
     State;
-start_program(#state{phase = down, generation = Before, orders = Orders,
-                     handler = Handler} = State) ->
+start_program(#state{phase = down, generation = Before, orders = Orders} = State) ->
     supervisorring_hiding:set(false),
     Generation = Before + 1,
     supervisorring_port_state:set(generation, Generation),
@@ -230,17 +232,46 @@ start_program(#state{phase = down, generation = Before, orders = Orders,
                          ready = false,
                          inputs = supervisorring_inputs:none(Generation),
                          orders = supervisorring_orders:next_life(Generation, Orders)},
+    case load_workers(supervisorring_settings:get(workers), State1) of
+        {ok, Loading} -> open_program(Loading);
+        {refused, Why} -> program_ended(refused, handle_program({refused, Why}, State1))
+    end;
+start_program(State) ->
+    State.
+
+open_program(#state{generation = Generation, handler = Handler} = State) ->
     case supervisorring_program:open() of
         {ok, Port, OsPid, Process} ->
             supervisorring_port_state:set(os_process, Process),
             Inputs = supervisorring_inputs:open(Port, Generation, Handler:relays()),
-            State1#state{phase = starting, port = Port, os_pid = OsPid, process = Process,
-                         node = node(), inputs = Inputs};
+            State#state{phase = starting, port = Port, os_pid = OsPid, process = Process,
+                        node = node(), inputs = Inputs};
         {error, Reason} ->
-            program_ended(Reason, State1)
-    end;
-start_program(State) ->
-    State.
+            program_ended(Reason, State)
+    end.
+
+%% Most libraries load at once, and then the program knows their classes before its first child. A
+%% member that has not served yet does not start with a library that is refused.
+load_workers([], State) ->
+    {ok, State};
+load_workers(_Libraries, State) ->
+    Owner = supervisorring_worker_port:start_link([]),
+    Loading = {ok, State#state{workers = #{Owner => []}}},
+    HasServed = supervisorring_port_state:get(acks, false),
+    receive
+        {'EXIT', Owner, {shutdown, {refused, Why}}} when not HasServed -> {refused, Why};
+        {'EXIT', Owner, _} = Gone -> self() ! Gone, Loading;
+        {?ORDER, {workers_up, #{port := Owner}}} = Up -> self() ! Up, Loading
+    after ?LOAD_MS -> Loading
+    end.
+
+owners_of(Group, Workers) -> [Owner || {Owner, Of} <- maps:to_list(Workers), Of =:= Group].
+
+%% The worker processes end with their program, so that its fencing also holds for their children.
+stop_workers(#state{workers = Workers} = State) ->
+    lists:foreach(fun supervisorring_worker_port:stop/1, maps:keys(Workers)),
+    lists:foreach(fun supervisorring_worker_port:await_stop/1, maps:keys(Workers)),
+    State#state{workers = #{}}.
 
 program_ended(_Reason, #state{halted = Halted} = State) when Halted =/= none ->
     program_ended(Halted, State#state{halted = none});
@@ -254,9 +285,10 @@ program_ended(Reason, #state{at_work_since = Since} = State) ->
     %% Its orders are void from here on: also for calls and proxies.
     Generation = State#state.generation,
     Orders = supervisorring_orders:next_life(Generation, State#state.orders),
-    State1 = State#state{phase = down, port = undefined, os_pid = undefined, ready = false,
-                         inputs = supervisorring_inputs:none(Generation),
-                         short_lives = Short, why_none = Reason, orders = Orders},
+    State1 = stop_workers(State#state{phase = down, port = undefined, os_pid = undefined,
+                                      ready = false, short_lives = Short, why_none = Reason,
+                                      inputs = supervisorring_inputs:none(Generation),
+                                      orders = Orders}),
     case BackOff of
         0 ->
             start_program(State1);
@@ -281,14 +313,14 @@ refuse_fatal(State) ->
 %% A file that is not there, or a refusal, is news once.
 level({exit_status, _}, _State) -> error;
 level(epipe, _State) -> error;
-level(reload, _State) -> info;
 level(Reason, #state{why_none = Reason}) -> debug;
 level(_Reason, _State) -> error.
 
 program_left(State) ->
     program_left(ok, State).
 
-program_left(Result, #state{leaving = Leaving, handler = Handler} = State) ->
+program_left(Result, #state{leaving = Leaving, handler = Handler} = Before) ->
+    State = stop_workers(Before),
     supervisorring_pending:answered(leave),
     supervisorring_port_state:set(has_left, true),
     supervisorring_port_state:set(acks, false),
@@ -450,35 +482,18 @@ alone(_Request, Why) -> {error, {no_program, Why}}.
 %% What comes from the program
 
 handle_frame(Frame, State) ->
-    try binary_to_term(Frame) of
-        Orders when is_list(Orders) ->
-            lists:foldl(fun handle_program/2, State, Orders);
-        Other ->
-            not_ours(Other, State)
-    catch
-        error:badarg -> handle_undecodable(Frame, State)
-    end.
-
-handle_undecodable(Frame, State) ->
-    try supervisorring_undecodable:orders(Frame) of
+    try supervisorring_undecodable:frame(Frame) of
         Steps -> lists:foldl(fun substitute/2, State, Steps)
     catch
         error:_ -> not_ours(Frame, State)
     end.
 
-fail_input({attach, _, _} = Attach, _Reason, #state{inputs = Inputs} = State) ->
-    State#state{inputs = supervisorring_inputs:attach_again(Attach, Inputs)};
-fail_input(Input, Reason, State) ->
-    lists:foldl(fun substitute/2, State, supervisorring_undecodable:input(Input, Reason)).
-
-substitute({order, Order}, State) -> handle_program(Order, State);
-substitute({input, Input}, State) -> report(Input, State).
-
-decode_all(<<>>) ->
-    [];
-decode_all(Bytes) ->
-    {Term, Used} = binary_to_term(<<131, Bytes/binary>>, [used]),
-    [Term | decode_all(binary_part(Bytes, Used - 1, byte_size(Bytes) - Used + 1))].
+substitute({order, Order}, State) ->
+    handle_program(Order, State);
+substitute({input, Input}, State) ->
+    report(Input, State);
+substitute({attach_again, Attach}, #state{inputs = Inputs} = State) ->
+    State#state{inputs = supervisorring_inputs:attach_again(Attach, Inputs)}.
 
 not_ours(What, State) ->
     log(error, "~ts is not the program that belongs here, it sends ~tP",
@@ -499,16 +514,23 @@ handle_program({ready}, State) ->
             [State#state.os_pid, now_ms() - State#state.started_at]),
     State#state{ready = true, lease = running};
 handle_program({unreadable, Bytes, Why}, State) ->
-    [Input | Unread] = decode_all(Bytes),
-    lists:foldl(fun report/2, fail_input(Input, {unsupported_term, Why}, State), Unread);
+    lists:foldl(fun substitute/2, State, supervisorring_undecodable:unreadable(Bytes, Why));
+handle_program({start_workers, Group}, #state{workers = Workers} = State) ->
+    case owners_of(Group, Workers) of
+        [] ->
+            State#state{workers = Workers#{supervisorring_worker_port:start_link(Group) => Group}};
+        [_] ->
+            State
+    end;
+handle_program({stop_workers, Group}, #state{workers = Workers} = State) ->
+    lists:foreach(fun supervisorring_worker_port:stop/1, owners_of(Group, Workers)),
+    State;
 handle_program({acks, Acks}, State) ->
     supervisorring_port_state:set(acks, Acks),
     State;
 handle_program({refused, Text}, State) ->
     log(level({refused, Text}, State), "the program refuses to start: ~ts", [text(Text)]),
     State#state{halted = {refused, Text}};
-handle_program({halt, 0, <<"reload">>}, State) ->
-    State#state{halted = reload};
 handle_program({halt, 0, _Why}, State) ->
     program_left(State);
 handle_program({halt, 7, Why}, State) ->
@@ -553,14 +575,8 @@ report(Input, #state{inputs = Inputs} = State) ->
     State#state{inputs = supervisorring_inputs:report(Input, Inputs)}.
 
 flush(#state{inputs = Inputs} = State) ->
-    case supervisorring_inputs:take_oversized(Inputs) of
-        {[], _} ->
-            write(State);
-        {Oversized, Others} ->
-            Reason = {message_too_large, <<"it is larger than 128 MiB">>},
-            Fail = fun(Input, Acc) -> fail_input(Input, Reason, Acc) end,
-            write(lists:foldl(Fail, State#state{inputs = Others}, Oversized))
-    end.
+    {Substitutes, Others} = supervisorring_inputs:take_oversized(Inputs),
+    write(lists:foldl(fun substitute/2, State#state{inputs = Others}, Substitutes)).
 
 write(#state{inputs = Inputs} = State) ->
     State#state{inputs = supervisorring_inputs:flush(Inputs)}.

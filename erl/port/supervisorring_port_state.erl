@@ -2,8 +2,8 @@
 %%
 %%   generation   the number of the latest port program
 %%   os_process   that program's operating system process
-%%   workers      the stamps that the libraries of C++ workers had at its start
-%%   overloaded   whether it has too much to read
+%%   workers      the stamps that the libraries of C++ workers had at its start or its last reload
+%%   overloaded   whether the program of that port's owner has too much to read
 %%   acks         whether the relays acknowledge gossip
 %%   has_left     whether this member has left the ring
 %%   view         the members of the last view
@@ -14,7 +14,8 @@
 
 -export([new/0, get/2, set/2, unset/1, unset/2]).
 
--type key() :: generation | os_process | workers | overloaded | acks | has_left | view | hidden_from
+-type key() :: generation | os_process | workers | acks | has_left | view | hidden_from
+             | {overloaded, pid() | []}
              | {run, supervisorring_pending:tag()} | {last_run, supervisorring_children:key()}.
 
 %% Creates the table, which the caller owns.

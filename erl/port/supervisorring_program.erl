@@ -5,8 +5,8 @@
 %% program cannot be started or refuses, they are spaced.
 -module(supervisorring_program).
 
--export([open/0, has_stale_workers/0, close/2, await_exit/2, kill/1]).
--export([nothing_unread/0, write/3, write_again/2, is_overloaded/0]).
+-export([open/0, open_worker_process/0, close/2, await_exit/2, kill/1]).
+-export([nothing_unread/0, write/3, write_again/2, is_overloaded/1, forget_overload/0]).
 -export([short_lives/3, short_lives/0, back_off/1, describe/1, announce/1]).
 
 -type reason() :: {exit_status, integer()} | {cannot_start, file:filename_all(), term()}
@@ -30,14 +30,20 @@
 %% Starts the program of the configuration, as a port of the caller.
 -spec open() -> {ok, port(), OsPid :: non_neg_integer(), process()} | {error, reason()}.
 open() ->
-    supervisorring_port_state:set(workers, workers()),
-    supervisorring_port_state:set(overloaded, false),
-    open(supervisorring_config:program()).
+    Libraries = supervisorring_settings:get(workers),
+    supervisorring_port_state:set(workers, supervisorring_workers:stamps(Libraries)),
+    forget_overload(),
+    open(supervisorring_config:program_args(), supervisorring_config:program_env()).
 
-open(Program) ->
+-spec open_worker_process() ->
+          {ok, port(), OsPid :: non_neg_integer(), process()} | {error, reason()}.
+open_worker_process() ->
+    open(supervisorring_config:worker_process_args(), []).
+
+open(Args, Env) ->
+    Program = supervisorring_config:program(),
     try open_port({spawn_executable, Program},
-                  [{args, supervisorring_config:program_args()}, {packet, 4}, binary, exit_status,
-                   use_stdio, {env, supervisorring_config:program_env()}]) of
+                  [{args, Args}, {packet, 4}, binary, exit_status, use_stdio, {env, Env}]) of
         Port ->
             case erlang:port_info(Port, os_pid) of
                 {os_pid, OsPid} ->
@@ -48,13 +54,6 @@ open(Program) ->
     catch
         error:Reason -> {error, {cannot_start, Program, Reason}}
     end.
-
-%% Tells whether a new program would load other C++ code than the last one has.
--spec has_stale_workers() -> boolean().
-has_stale_workers() ->
-    supervisorring_port_state:get(workers, []) =/= workers().
-
-workers() -> supervisorring_workers:stamps(supervisorring_settings:get(workers)).
 
 %% Closes the port, which the program takes for its end, and kills what does not see that.
 -spec close(port() | undefined, process() | undefined) -> ok.
@@ -119,13 +118,21 @@ write_frame(Port, Frame, {Frames, Bytes}) ->
 
 add_unread(Before, Bytes) ->
     IsOver = Before + Bytes > ?MAX_UNREAD,
-    IsOver =:= (Before > ?MAX_UNREAD) orelse supervisorring_port_state:set(overloaded, IsOver),
+    IsOver =:= (Before > ?MAX_UNREAD) orelse
+        supervisorring_port_state:set({overloaded, self()}, IsOver),
     Before + Bytes.
 
-%% Any process may ask whether the program is so far behind that large messages are refused.
--spec is_overloaded() -> boolean().
-is_overloaded() ->
-    supervisorring_port_state:get(overloaded, false).
+%% Tells any process whether that owner's program is so far behind that large messages are refused.
+-spec is_overloaded(Owner :: pid() | []) -> boolean().
+is_overloaded(Owner) ->
+    supervisorring_port_state:get({overloaded, Owner}, false).
+
+%% The calling owner's program is gone. So may the table be, if the application was killed.
+-spec forget_overload() -> ok.
+forget_overload() ->
+    try supervisorring_port_state:unset({overloaded, self()})
+    catch error:badarg -> ok
+    end.
 
 %% Tries what is unread.
 -spec write_again(port() | undefined, unread()) -> unread().
@@ -154,7 +161,6 @@ command(Port, Frame) ->
 
 %% How many lives in a row were short, the one that has just ended included.
 -spec short_lives(reason(), LivedMs :: integer(), Before :: non_neg_integer()) -> non_neg_integer().
-short_lives(reload, _Lived, _Short) -> 0;
 short_lives({cannot_start, _, _}, _Lived, Short) -> max(Short + 1, ?SHORT_LIVES);
 short_lives({refused, _}, _Lived, _Short) -> ?SHORT_LIVES + 10;
 short_lives({halt, _, _}, _Lived, _Short) -> ?SHORT_LIVES + 10;
@@ -191,8 +197,6 @@ describe({halt, Status, _Why}) ->
     io_lib:format("ended with status ~b", [Status]);
 describe({refused, _Why}) ->
     "has ended";
-describe(reload) ->
-    "has ended to reload its C++ workers";
 describe(epipe) ->
     "ended before it read what it was told";
 describe(Reason) ->

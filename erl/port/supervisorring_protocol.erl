@@ -43,14 +43,19 @@
 
 %% Commands
 
--type command() :: lifecycle_command() | process_command() | member_command().
+-type command() :: lifecycle_command() | worker_command() | process_command() | member_command().
 
 %% supervisorring_port executes these.
 -type lifecycle_command() ::
         {attached, Version :: binary(), OsPid :: pos_integer()} | {refused, Why :: binary()}
       | {ready} | {heartbeat} | {acks, boolean()}
       | {unreadable, Events :: binary(), Why :: binary()}
-      | {halt, Status :: non_neg_integer(), Why :: binary()}.
+      | {halt, Status :: non_neg_integer(), Why :: binary()}
+      | {start_workers | stop_workers, supervisorring_worker_port:group()}.
+
+%% A worker process sends these, `refused', `unreadable', `halt' and process_command().
+-type worker_command() :: {loaded, Classes :: [map()], Warnings :: [binary()]} | {faulted}
+                        | {relay, EventForPortProgram :: binary()}.
 
 %% supervisorring_orders executes these. `Self' is the relay or proxy that acts.
 -type process_command() ::
@@ -62,13 +67,13 @@
       | {erpc, token(), node(), module(), Function :: atom(), Args :: [term()], timeout()}
       | {run, token(), fun(() -> term()), timeout(), Tag :: reference(), {sup(), id()}}
       | {await_run, token(), Tag :: reference()} | {cancel, token()}
-      | {connect, node()} | {hide, boolean()}
+      | {connect, node()} | {hide, boolean()} | {relay, WorkerPort :: pid(), Event :: binary()}
       | {keep, supervisorring_recovery:key(), term()} | {unkeep, supervisorring_recovery:key()}
       | {time, CorrectionMs :: integer(), DoubtMs :: non_neg_integer()}
       | {answer, reference(), {ok | again | exit | error | throw, term()}}
       | {log, logger:level(), Text :: binary(), logger:metadata()}.
 
-%% The port owner's handler executes these. A proxy with the name [] is not registered.
+%% The port owner's handler executes these.
 -type member_command() ::
         {ring, Up :: [node()], All :: [node()], supervisorring_ring:format(), Settled :: boolean(),
          AllSet :: 'Elixir.LWWElemSet':t(), UpSet :: 'Elixir.LWWElemSet':t()}
@@ -76,9 +81,9 @@
       | {notify, nano_ring | supervisorring,
          new_ring | {new_node_set | new_up_set, Before :: [node()], Now :: [node()]}}
       | {start_child, sup(), token(), id(), supervisorring:child_spec(), Request :: term(), place()}
-      | {start_proxy, sup(), token(), id(), Name :: atom() | [], Request :: term(), place()}
+      | {start_proxy, sup(), token(), id(), proxy(), Request :: term(), place()}
       | {start_candidate, sup(), token(), id(), keeper | proxy,
-         SpecOrName :: supervisorring:child_spec() | atom() | []}
+         supervisorring:child_spec() | proxy()}
       | {discard, sup(), id(), token(), pid() | []} | {end_start, sup(), token()}
       | {exit_child, sup(), pid(), Reason :: term()} | {end_proxy, pid(), Reason :: term()}
       | {child_done, sup(), pid() | token()}
@@ -88,6 +93,9 @@
       | {dead_letter, Metadata :: #{message := binary(), atom() => term()}}
       | {supervisor_up, sup()}
       | {supervisor_refused | supervisor_ended | supervisor_done, sup(), Reason :: term()}.
+
+%% A proxy with the name [] is not registered. It sends to the owner of its worker process's port.
+-type proxy() :: {Name :: atom() | [], WorkerPort :: pid() | []}.
 
 -type verb() :: {pause, pid(), Suspend :: boolean(), Ms :: pos_integer()}
               | {transfer, callback(), pid(), Ms :: pos_integer()}
@@ -115,7 +123,11 @@
       | {supervisor_restarted, sup(), Local :: pid(), Manager :: pid()}
       | {child_started | proxy_started, sup(), token(), start_result()}
       | {child_exited, sup(), pid(), Reason :: term()} | {end_native, sup(), Proxy :: pid()}
-      | {handoff_done, sup(), Ticket :: term(), verb_result()}.
+      | {handoff_done, sup(), Ticket :: term(), verb_result()}
+      | {workers_up, #{atom() => term()}}
+      | {workers_gone, supervisorring_worker_port:group(), Why :: binary()}
+      | {relayed, more | last, PieceOfEvent :: binary()}
+      | {attach, WorkerPort :: pid()} | {heard} | {stop}. % These are for a worker process.
 
 -type start_result() :: {ok, pid()} | {ok, pid(), Info :: term()} | ignore | {error, term()}.
 -type verb_result() :: {paused | idle | owes_replies | passivated | busy, pid()}

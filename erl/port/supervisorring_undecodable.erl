@@ -7,17 +7,49 @@
 %% command that the BEAM cannot decode.
 -module(supervisorring_undecodable).
 
--export([input/2, exit_reason/1, orders/1]).
+-export([input/2, unreadable/2, without_oversized/1, exit_reason/1, frame/1]).
 
 -type reason() :: {unsupported_term | message_too_large, Cause :: binary()}.
 -type substitute() :: {input, supervisorring_protocol:event()}
-                    | {order, supervisorring_protocol:command()}.
--export_type([reason/0]).
+                    | {order, supervisorring_protocol:command()}
+                    | {attach_again, supervisorring_protocol:event()}.
+-export_type([reason/0, substitute/0]).
+
+%% The program halts on a larger frame.
+-define(MAX_INPUT_BYTES, (128 bsl 20)).
 
 %% What the program cannot decode
 
+%% The program has returned these inputs, and could not decode the first of them.
+-spec unreadable(Inputs :: binary(), Why :: binary()) -> [substitute()].
+unreadable(Bytes, Why) ->
+    [Input | Unread] = decode_all(Bytes),
+    input(Input, {unsupported_term, Why}) ++ [{input, Each} || Each <- Unread].
+
+decode_all(<<>>) ->
+    [];
+decode_all(Bytes) ->
+    {Term, Used} = binary_to_term(<<131, Bytes/binary>>, [used]),
+    [Term | decode_all(binary_part(Bytes, Used - 1, byte_size(Bytes) - Used + 1))].
+
+%% Returns the substitutes for the inputs that no frame can hold, and the other inputs.
+-spec without_oversized([supervisorring_protocol:event()]) ->
+          {[substitute()], [supervisorring_protocol:event()]}.
+without_oversized(Inputs) ->
+    IsOversized = fun(Term) -> erlang:external_size(Term) > ?MAX_INPUT_BYTES end,
+    case IsOversized(Inputs) of
+        true ->
+            {Oversized, Others} = lists:partition(IsOversized, Inputs),
+            Reason = {message_too_large, <<"it is larger than 128 MiB">>},
+            {lists:flatmap(fun(Input) -> input(Input, Reason) end, Oversized), Others};
+        false ->
+            {[], Inputs}
+    end.
+
 %% Returns what the program is told in place of the input, or the order that answers it.
 -spec input(supervisorring_protocol:event(), reason()) -> [substitute()].
+input({attach, _, _} = Attach, _Reason) ->
+    [{attach_again, Attach}];
 input(Input, {_, Cause} = Reason) ->
     logger:warning("supervisorring: the port program cannot take ~0tP: ~ts", [Input, 12, Cause]),
     fail_input(Input, Reason).
@@ -79,9 +111,16 @@ in_place_of(_Original, Reason) -> Reason.
 
 %% What this BEAM cannot decode
 
-%% Returns the orders of a frame that binary_to_term/1 rejects, with substitutes for those that
-%% contain the cause. Raises an error if the frame is no list in the external format.
--spec orders(Frame :: binary()) -> [substitute()].
+%% Returns the orders of a frame, with substitutes for those that binary_to_term/1 rejects. Raises
+%% an error if the frame is no list in the external format.
+-spec frame(binary()) -> [substitute()].
+frame(Frame) ->
+    try binary_to_term(Frame) of
+        Orders -> [{order, Order} || Order <- Orders]
+    catch
+        error:badarg -> orders(Frame)
+    end.
+
 orders(<<131, 108, Count:32, Orders/binary>>) ->
     lists:flatmap(fun order/1, split(Count, Orders)).
 

@@ -12,6 +12,9 @@
 -export([call/4, call_in_sandbox/5]).
 
 -define(FIRST_PAUSE_MS, 1).
+%% A call is repeated this often after its worker process has died without a culprit, since it may
+%% be the cause (cnode/otp/supervisor/lost_child.h).
+-define(RETRIES_OF_SUSPECT, 2).
 
 -record(call, {sup :: supervisorring:sup(),
                id :: supervisorring:id(),
@@ -28,6 +31,7 @@
                request :: term(),
                timeout :: non_neg_integer(),
                until :: integer(),
+               retries_left = ?RETRIES_OF_SUSPECT :: non_neg_integer(),
                pause = ?FIRST_PAUSE_MS :: pos_integer()}).
 
 -define(TIMEOUT_MS, 5000).
@@ -173,6 +177,9 @@ attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
             result(Result);
         DeferredReply -> DeferredReply
     catch
+        exit:{{shutdown, {workers_died, Text}}, {supervisorring, call, _}} ->
+            Call#call.retries_left =:= 0 andalso fail({cpp_fault, Text}),
+            again(Call#call{retries_left = Call#call.retries_left - 1});
         exit:{Reason, {supervisorring, call, _}} ->
             is_final(Reason, Call) andalso fail(without_wrapper(Reason)),
             again(Call)

@@ -18,11 +18,11 @@
 %% What sys:get_state/1 shows.
 -callback shown(State :: term()) -> term().
 %% Answers all system messages, in place of `sys' and shown/1.
--callback system({system, gen_server:from(), Request :: term()}) -> ok.
--optional_callbacks([shown/1, system/1]).
+-callback system({system, gen_server:from(), Request :: term()}, State :: term()) -> ok.
+-optional_callbacks([shown/1, system/2]).
 
 -record(process, {module :: module(), parent :: pid(), state :: term(), debug = [],
-                  suspended = false :: boolean()}). % only with system/1
+                  suspended = false :: boolean()}). % only with system/2
 
 %% Becomes such a process.
 -spec enter(module(), Parent :: pid(), State :: term()) -> no_return().
@@ -33,9 +33,9 @@ loop(#process{module = Module, parent = Parent, state = State, debug = Debug,
               suspended = Suspended} = Process) ->
     receive
         {system, From, Request} = Message ->
-            case erlang:function_exported(Module, system, 1) of
+            case erlang:function_exported(Module, system, 2) of
                 true ->
-                    Module:system(Message),
+                    Module:system(Message, State),
                     loop(Process#process{suspended = is_suspended(Request, Suspended)});
                 false ->
                     sys:handle_system_msg(Request, From, Parent, ?MODULE, Debug, Process)

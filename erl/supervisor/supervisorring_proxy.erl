@@ -1,33 +1,34 @@
-%% The process of a native child, a C++ object of the program, on this BEAM.
+%% The process of a native child, a C++ object in a worker process, on this BEAM.
 %%
-%% It has the child's name and pid. What it receives goes to the program, what the program orders it
-%% does (supervisorring_process), and it ends with the child's reason. Nothing is kept: the child
-%% dies with its program, and so does this process, as `killed'.
+%% It has the child's name and pid. What it receives goes to the worker process, what that orders it
+%% does (supervisorring_process), and the port program ends it with the child's reason. Nothing is
+%% kept: the child dies with the port program, and so does this process, as `killed'.
 -module(supervisorring_proxy).
 -behaviour(supervisorring_process).
 
 -include("../supervisorring.hrl").
 
 -export([start_link/2, init/3]).
--export([handle/2, finish/2, system/1]).
+-export([handle/2, finish/2, system/2]).
 
-%% The port takes frames of 128 MiB, and its heartbeats wait behind each.
+%% The port takes frames of 128 MiB.
 -define(MAX_MESSAGE, (127 * 1024 * 1024)).
 %% The program reads smaller messages as fast as they are written, and they leave little garbage.
 -define(LARGE_MESSAGE, 8192).
 
 -record(proxy, {key :: supervisorring_children:row_key(), parent :: pid(),
+                port :: pid() | [],                     % the owner of the worker process's port
                 ending = none :: none | reference()}). % the program's owner is watched
 
 %% Starts the proxy of a child whose row is in the table; called by its supervisor.
 -spec start_link(supervisorring_children:child(), pid()) -> pid().
-start_link(#child{key = Key, spec = Name, token = Token, generation = Generation}, Parent) ->
-    proc_lib:spawn_link(?MODULE, init, [{Key, Generation, Token}, Parent, Name]).
+start_link(#child{key = Key, spec = Spec, token = Token, generation = Generation}, Parent) ->
+    proc_lib:spawn_link(?MODULE, init, [{Key, Generation, Token}, Parent, Spec]).
 
 %% Runs in the proxy's process.
--spec init({supervisorring_children:row_key(), pos_integer(), integer()}, pid(), atom() | []) ->
-          ok | no_return().
-init({Key, Generation, Token}, Parent, Name) ->
+-spec init({supervisorring_children:row_key(), pos_integer(), integer()}, pid(),
+           {Name :: atom() | [], Port :: pid() | []}) -> ok | no_return().
+init({Key, Generation, Token}, Parent, {Name, Port}) ->
     Sup = element(1, Key),
     receive {?ORDER, go} -> ok end,
     process_flag(trap_exit, true),
@@ -36,7 +37,8 @@ init({Key, Generation, Token}, Parent, Name) ->
             supervisorring_gate:started(Key, self()),
             supervisorring_inputs:started(Generation, Token,
                                           {proxy_started, Sup, Token, {ok, self()}}),
-            supervisorring_process:enter(?MODULE, Parent, #proxy{key = Key, parent = Parent});
+            supervisorring_process:enter(?MODULE, Parent,
+                                         #proxy{key = Key, parent = Parent, port = Port});
         {error, _} = Error ->
             supervisorring_children:remove(Key),
             supervisorring_inputs:started(Generation, Token, {proxy_started, Sup, Token, Error})
@@ -76,12 +78,12 @@ handle({?ORDER, _Late}, Proxy) ->
 handle({'EXIT', Parent, Reason}, #proxy{parent = Parent} = Proxy) when Reason =/= normal ->
     finish(Reason, Proxy);
 handle({'EXIT', From, Reason}, Proxy) ->
-    supervisorring_inputs:report({exit, self(), From, Reason}),
+    supervisorring_worker_port:report(Proxy#proxy.port, {exit, self(), From, Reason}),
     Proxy;
 handle(Message, Proxy) ->
     case erlang:external_size(Message) of
         Bytes when Bytes < ?LARGE_MESSAGE ->
-            pass_on(Message);
+            pass_on(Message, Proxy);
         Bytes ->
             %% An idle process collects none. It is cheap once the earlier messages are gone.
             self() ! {?ORDER, collect_garbage},
@@ -94,9 +96,9 @@ handle_large(Message, Bytes, Proxy) when Bytes > ?MAX_MESSAGE ->
     refuse(Message, {message_too_large, Why}, Why, Proxy);
 handle_large(Message, _Bytes, Proxy) ->
     %% Any other message may be an answer that the child waits for.
-    case is_request(Message) andalso supervisorring_program:is_overloaded() of
-        true -> refuse(Message, {mailbox_full, self()}, "the port program is 1 GiB behind", Proxy);
-        false -> pass_on(Message)
+    case is_request(Message) andalso supervisorring_program:is_overloaded(Proxy#proxy.port) of
+        true -> refuse(Message, {mailbox_full, self()}, "its process is 1 GiB behind", Proxy);
+        false -> pass_on(Message, Proxy)
     end.
 
 is_request({'$gen_call', _From, _Request}) -> true;
@@ -106,7 +108,8 @@ is_request(_Other) -> false.
 emit(Event, Measurements, #proxy{key = Key}) ->
     supervisorring_emitter:server(Event, Measurements, {element(1, Key), element(2, Key)}).
 
-pass_on(Message) -> supervisorring_inputs:report({message, self(), Message}).
+pass_on(Message, #proxy{port = Port}) ->
+    supervisorring_worker_port:report(Port, {message, self(), Message}).
 
 refuse(Message, Reason, Why, #proxy{key = Key}) ->
     logger:warning("supervisorring: refused a message to the C++ child ~tP: ~ts", [Key, 10, Why]),
@@ -121,9 +124,9 @@ refuse(Message, Reason, Why, #proxy{key = Key}) ->
             ok
     end.
 
-%% The program has the state, the timers that a suspension holds, and the terminate callback.
--spec system({system, gen_server:from(), term()}) -> ok.
-system(Message) -> pass_on(Message).
+%% The child has the state, the timers that a suspension holds, and the terminate callback.
+-spec system({system, gen_server:from(), term()}, #proxy{}) -> ok.
+system(Message, Proxy) -> pass_on(Message, Proxy).
 
 %% Its supervisor's tree stops: the program has the child end as its specification says, and then
 %% this process. Without a program there is no child; one that dies meanwhile takes this process

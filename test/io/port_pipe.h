@@ -1,5 +1,5 @@
-// PortPipe: a built `ringnode port` as a child process, with the test as its BEAM at the other end
-// of two pipes.
+// PortPipe: a built `ringnode port` or `host` as a child process, with the test as its BEAM at the
+// other end of two pipes.
 #pragma once
 
 #include <fcntl.h>
@@ -25,14 +25,14 @@ namespace supervisorring::testing {
 
 class PortPipe {
  public:
-  explicit PortPipe(const std::vector<std::string>& more = {}) {
+  explicit PortPipe(const std::vector<std::string>& more = {}, const char* command = "port") {
     int in[2], out[2];
     if (::pipe2(in, O_CLOEXEC) != 0 || ::pipe2(out, O_CLOEXEC) != 0) return;
     posix_spawn_file_actions_t actions;
     ::posix_spawn_file_actions_init(&actions);
     ::posix_spawn_file_actions_adddup2(&actions, in[0], 0);
     ::posix_spawn_file_actions_adddup2(&actions, out[1], 1);
-    std::vector<std::string> arguments{test_paths::kRingnode, "port"};
+    std::vector<std::string> arguments{test_paths::kRingnode, command};
     arguments.insert(arguments.end(), more.begin(), more.end());
     std::vector<char*> argv;
     for (std::string& argument : arguments) argv.push_back(argument.data());

@@ -9,6 +9,7 @@
 #include "supervisorring/version.h"
 #include "temporary_directory.h"
 #include "test_paths.h"
+#include "worker/remote/worker_messages.h"
 
 namespace supervisorring {
 namespace {
@@ -71,39 +72,29 @@ TEST_F(Port, ItAttachesFirstThenIsReadyAndBeats) {
   EXPECT_FALSE(port.nonsense);
 }
 
-TEST_F(Port, ItsChildrenAreStartedAndItsNativeOnesAnswer) {
-  PortPipe port({"--workers", test_paths::kWorkersGood});
+TEST_F(Port, ItsChildrenAreStarted) {
+  PortPipe port;
   port.input(attach());
-  port.input(tuple(
-      atom("supervisor"),
-      supervisor(
-          "[{a, {m, start_link, []}, permanent, 2000, worker, [m]}, {n, {gen_server, start_link, "
-          "[{local, n}, 'Elixir.Counter', [], []]}, permanent, 2000, worker, [m]}]")));
+  port.input(tuple(atom("supervisor"),
+                   supervisor("[{a, {m, start_link, []}, permanent, 2000, worker, [m]}]")));
   const auto start = port.await("start_child");
   ASSERT_TRUE(start);
   EXPECT_EQ((*start)[3], atom("a"));
   port.input(tuple(atom("child_started"), atom("s"), (*start)[2], tuple(atom("ok"), pid(100))));
-  const auto proxy = port.await("start_proxy");
-  ASSERT_TRUE(proxy);
-  port.input(tuple(atom("proxy_started"), atom("s"), (*proxy)[2], tuple(atom("ok"), pid(101))));
   ASSERT_TRUE(port.await("supervisor_up"));
+}
+
+TEST_F(Port, AWorkerProcessAnswersAndTheEndOfItsInputEndsItAtOnce) {
+  PortPipe port({"--workers", test_paths::kWorkersGood}, "host");
+  port.input(tuple(atom("attach"), pid(1)));
+  ASSERT_TRUE(port.await("loaded"));
+  port.input(remote_start_term(
+      {.proxy = pid(101), .mfa = T("{gen_server, start_link, ['Elixir.Counter', [], []]}")}));
   port.input(tuple(atom("message"), pid(101),
                    tuple(atom("$gen_call"), tuple(pid(200), atom("tag")), atom("increment"))));
   EXPECT_TRUE(port.await([](const Term& order) {
     return order == tuple(atom("send"), pid(200), tuple(atom("tag"), integer(1)));
   }));
-}
-
-TEST_F(Port, TheEndOfItsInputEndsItAtOnce) {
-  PortPipe port({"--workers", test_paths::kWorkersGood});
-  port.input(attach());
-  port.input(
-      tuple(atom("supervisor"), supervisor("[{n, {gen_server, start_link, ['Elixir.Counter', [], "
-                                           "[]]}, permanent, 2000, worker, [m]}]")));
-  const auto proxy = port.await("start_proxy");
-  ASSERT_TRUE(proxy);
-  port.input(tuple(atom("proxy_started"), atom("s"), (*proxy)[2], tuple(atom("ok"), pid(101))));
-  ASSERT_TRUE(port.await("supervisor_up"));
   port.input(tuple(atom("message"), pid(101),
                    tuple(atom("$gen_call"), tuple(pid(200), atom("tag")), T("{sleep, 5000}"))));
   ::usleep(100'000);
@@ -145,7 +136,7 @@ TEST_F(Port, LeavingEndsItWithStatus0AndKeepsTheRingFile) {
 }
 
 TEST_F(Port, ItEndsOnlyWhenItsLastOrdersAreRead) {
-  // A BEAM that wrote between the exit and its own next read logged a reload as a crash.
+  // A BEAM that wrote between the exit and its own next read logged a leave as a crash.
   PortPipe port;
   port.input(attach());
   ASSERT_TRUE(port.await("ready"));
@@ -213,7 +204,7 @@ TEST_F(Port, ASuccessorWaitsForTheDirectoryOfOneThatIsBeingKilled) {
 }
 
 TEST_F(Port, WorkersThatCannotBeLoadedAreRefused) {
-  PortPipe port({"--workers", test_paths::kWorkersWithoutEntry});
+  PortPipe port({"--workers", test_paths::kWorkersWithoutEntry}, "host");
   EXPECT_TRUE(port.await("refused"));
   EXPECT_EQ(port.wait(), 8);
 }

@@ -165,7 +165,6 @@ void define_beam_api(Node& node, const ShimPtr& shim) {
                                     {"undrain", 0u},
                                     {"status", 0u},
                                     {"store", 1u},
-                                    {"reload", 1u},
                                     {"whereis", 2u},
                                     {"definition", 1u},
                                     {"terminate_child", 2u}})

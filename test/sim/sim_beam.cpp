@@ -261,10 +261,6 @@ class BeamPort : public Process {
   }
 
   void halt(ProcessContext& context, const Term& order) {
-    if (order[2].bytes() == "reload") {
-      shim_->config.on_reload();
-      return beam_kill_program(context, Duration());
-    }
     if (program_->composition->has_left_its_data()) shim_->config.on_data_left();
     context.halt(static_cast<int>(order[1].to_int64()), std::string(order[2].bytes()));
   }

@@ -23,8 +23,6 @@ struct BeamConfig {
   std::function<CompositionConfig()> configure;
   // Called when the program halts with Composition::has_left_its_data().
   std::function<void()> on_data_left;
-  // Called when it halts for a reload.
-  std::function<void()> on_reload;
 
   bool is_on_demand() const { return flags.is_map() && flags.find("on_demand") != nullptr; }
 };

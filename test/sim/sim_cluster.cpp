@@ -338,8 +338,7 @@ void SimCluster::start_beam(const std::string& name, const std::vector<std::stri
   make_beam(net_.add_node(name),
             {atom(kSupervisor), atom("my_sup"), init[0], init[1], options_.migrates,
              member.counters, [this, name, join] { return configure(name, join); },
-             [this, name] { left_data_.insert(name); },
-             [this, name] { for_disks_of(name, &SlowDisk::crash); }});
+             [this, name] { left_data_.insert(name); }});
   net_.start(name);
 }
 

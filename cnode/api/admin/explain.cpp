@@ -106,7 +106,7 @@ std::variant<Term, RpcError> explain(ProcessContext& context, const ExplainParts
   if (!explained) return error_text(explained.error());
   const auto view = sup->local ? sup->local->find(id) : std::nullopt;
   const bool runs = view && view->pid.is_pid();
-  const char* by = !runs ? "none" : has_class_for(parts.workers, view->spec) ? "native" : "beam";
+  const char* by = !runs ? "none" : context.is_alive(view->pid) ? "native" : "beam";
   const Route route = sup->manager->routes().route(id, Need::process, context.time().now);
   const Term holder = view ? context.node_name() : route.node;
   const bool kept = holder.is_atom() && parts.draining.is_cordoned(holder);

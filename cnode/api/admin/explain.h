@@ -58,7 +58,6 @@ struct ExplainParts {
   Draining& draining;
   ChildFaults& faults;
   const Stores& stores;
-  const WorkerRegistry& workers;
 };
 void define_explain(Node&, const ExplainParts&);
 

@@ -127,6 +127,7 @@ Term stuck_of(const SupervisionState& state, Instant now) {
                              {atom("supervisor"), stuck.supervisor},
                              {atom("id"), stuck.id},
                              {atom("callback"), binary(stuck.callback)},
+                             {atom("os_pid"), integer(stuck.os_pid)},
                              {atom("seconds"), integer(seconds)}}));
   }
   return Term::list(std::move(out));

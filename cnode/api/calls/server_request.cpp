@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "otp/supervisor/lost_child.h"
 #include "otp/term/extent.h"
 #include "supervisorring/any_duration.h"
 #include "worker/server/call_format.h"
@@ -155,6 +156,8 @@ ServerRequest::Verdict ServerRequest::read(ProcessContext& context, const CallRe
   if (!answer.ok) {
     // A read of a server that has been passivated is not to cost a write.
     if (value.is_atom("noproc")) undelivered();
+    if (lost::is_suspect(value) && suspicions_++ == lost::kMaxRetries)
+      return {Kind::failure, lost::convicted(value)};
     const bool is_final = value.is_tagged("message_too_large", 2) ||
                           value.is_tagged("mailbox_full", 2) ||
                           value.is_tagged("unsupported_term", 2);

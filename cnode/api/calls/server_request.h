@@ -60,6 +60,7 @@ class ServerRequest {
   Instant deadline_, began_;
   bool must_save_;
   int sent_ = 0;
+  int suspicions_ = 0;  // deaths of its worker process, without a culprit
 };
 
 }  // namespace supervisorring

@@ -73,6 +73,7 @@ class HealthAssessment {
       check_messages(supervisor);
       check_deliveries(supervisor);
     }
+    check_workers();
     check_callbacks();
     if (const std::string error = status_["http_error"].text(); !error.empty())
       degraded("no_http", node_ + " cannot open its HTTP port", error + "; it keeps trying");
@@ -114,6 +115,7 @@ class HealthAssessment {
   void check_servers(const StatusPart& supervisor);
   void check_messages(const StatusPart& supervisor);
   void check_deliveries(const StatusPart& supervisor);
+  void check_workers();
   void check_callbacks();
 
   const StatusPart status_;
@@ -411,6 +413,17 @@ void HealthAssessment::check_deliveries(const StatusPart& supervisor) {
   suggest("messages", {name});
 }
 
+// Only the first load delays readiness. Otherwise one bad request would take every node out of its
+// load balancer.
+void HealthAssessment::check_workers() {
+  const std::string error = status_["workers"]["error"].text();
+  const bool is_loading = status_["workers"]["loading"].is();
+  if (is_loading && error.empty())
+    routine("loading_workers", "loads its C++ workers", "the node loads its C++ workers");
+  else if (is_loading) not_serving("no_workers", "cannot load its C++ workers", error);
+  else if (!error.empty()) degraded("no_workers", node_ + " cannot load its C++ workers", error);
+}
+
 // There is at most one for each thread of the C++ children.
 void HealthAssessment::check_callbacks() {
   for (const StatusPart& child : status_["stuck"].items()) {
@@ -429,7 +442,14 @@ void HealthAssessment::check_callbacks() {
                  child["seconds"].text() + " s" +
                  (callback.empty() ? " since it ended with " + failure_summary(child["reason"].term)
                                    : ""));
-    if (!name.empty()) suggest("explain", {name, id});
+
+    // The member has not replaced that process itself, since plain children would restart too.
+    if (const std::int64_t os_pid = child["os_pid"].number(); os_pid != 0) {
+      problems_.back().detail += "; kill its worker process, whose other children then restart";
+      problems_.back().command = "kill -KILL " + std::to_string(os_pid);
+    } else if (!name.empty()) {
+      suggest(callback.empty() ? "explain" : "terminate", {name, id});
+    }
   }
 }
 

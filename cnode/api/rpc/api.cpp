@@ -93,7 +93,7 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
               state->availability, state->ring);
   define_owners(node, state->supervisors, state->resolver, state->peers, state->availability);
   define_explain(node, {state->ring, state->peers, state->supervisors, state->resolver,
-                        state->draining, state->faults, state->stores, state->workers});
+                        state->draining, state->faults, state->stores});
   define_exec(node, state->supervisors);
   define_drain(node, state->draining);
 }

@@ -5,7 +5,6 @@
 #include "api/admin/cluster_requests.h"
 #include "api/admin/encoded_request.h"
 #include "api/admin/overview.h"
-#include "api/admin/reload.h"
 #include "api/admin/resolve_id.h"
 #include "api/admin/status.h"
 #include "api/data/backup_steps.h"
@@ -122,6 +121,9 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
     port = std::make_unique<PortSupervision>(
         node, supervision, config.port,
         [this](ProcessContext& context, bool forget) { leave(context, forget); });
+    if (config.remote_classes != nullptr)
+      port->use_worker_processes(*config.remote_classes,
+                                 WorkerProcesses::HasLibraries{config.has_libraries});
     view.subscribe([this](const RingChange& change) { port->ring_changed(change); });
   }
   for (auto& hook : config.on_ring_change) view.subscribe(std::move(hook));
@@ -273,13 +275,14 @@ void Composition::Impl::define_functions() {
   define_backup(node, *backup_steps);
   define_cluster_requests(node, all.views, nano_ring, all.merge.states());
   define_clear(node, all.settings, all.ring, all.views, all.connected, all.stores);
-  if (config.port && disk)
-    define_reload(node,
-                  {config.port->generation, all.ring, all.stores, *disk, [this] { flush(); }});
   node.define_function(
       "supervisorring", "has_class", 1,
-      [&workers = all.workers](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
-        done(Term::boolean(arguments[0].is_atom() && workers.has(arguments[0].atom_name())));
+      [&all](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
+        // A supervisor's start asks this, and must not wait for a slow load.
+        const bool is_loading =
+            all.native.remote() != nullptr && !all.native.remote()->knows_classes();
+        done(Term::boolean(is_loading ||
+                           (arguments[0].is_atom() && all.workers.has(arguments[0].atom_name()))));
       },
       Callers::operators);
   node.define_function(
@@ -342,6 +345,8 @@ Term Composition::Impl::status(ProcessContext& context) const {
     fields.emplace_back(atom("lost_writes"), binary(witness->loss()));
   if (const std::string error = config.http_error(); !error.empty())
     fields.emplace_back(atom("http_error"), binary(error));
+  if (port && port->workers() != nullptr)
+    fields.emplace_back(atom("workers"), port->workers()->status());
   fields.emplace_back(atom("resources"),
                       resources_term(*supervision.state(), config.system_resources()));
   return with_program_status(

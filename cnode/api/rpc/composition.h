@@ -70,6 +70,10 @@ struct CompositionConfig {
   std::vector<Worker> serverrings;
   // The BEAM beside which the node runs; none: a C++ node.
   std::shared_ptr<const PortAttach> port;
+  // If it is set, C++ children run in worker processes, whose classes go into this registry. It is
+  // the one that the composition is given.
+  WorkerRegistry* remote_classes = nullptr;
+  bool has_libraries = false;
 };
 
 class Composition {

@@ -28,8 +28,7 @@ namespace detail {
 
 // The pools are never destroyed: the end of the program must not wait for a job.
 inline boost::asio::thread_pool& compute_pool() {
-  static auto* const kPool =
-      new boost::asio::thread_pool(std::max(std::thread::hardware_concurrency(), 2U));
+  static auto* const kPool = new boost::asio::thread_pool(offload_threads());
   return *kPool;
 }
 inline boost::asio::thread_pool& socket_pool() {
@@ -138,8 +137,8 @@ void spawn_cancellable(boost::asio::awaitable<R> work, const std::shared_ptr<Job
 
 }  // namespace detail
 
-// Runs `function` on a pool with a thread for each core, and returns its result. A worker that
-// terminates waits for it, so a long function should take a std::stop_token and check it.
+// Runs `function` on a pool with a thread for each usable core, and returns its result. A worker
+// that terminates waits for it, so a long function should take a std::stop_token and check it.
 //
 // Capture by reference, since g++ 12 miscompiles a lambda that captures an object by value inside a
 // co_await expression.
@@ -158,11 +157,14 @@ template <class Function>
 auto offload(Function function) {
   using R = decltype(detail::invoke_with(function, {}));
   auto start = [function = std::move(function)](std::shared_ptr<detail::Job<R>> job) mutable {
-    boost::asio::post(detail::compute_pool(), [job = std::move(job), work = &function] {
+    auto run = detail::on_behalf_of_worker([&function, &own = *job] {
+      if constexpr (std::is_void_v<R>) detail::invoke_with(function, own.stop.get_token());
+      else own.result.return_value(detail::invoke_with(function, own.stop.get_token()));
+    });
+    boost::asio::post(detail::compute_pool(), [job = std::move(job), run = std::move(run)] {
       if (!job->begin()) return;
       try {
-        if constexpr (std::is_void_v<R>) detail::invoke_with(*work, job->stop.get_token());
-        else job->result.return_value(detail::invoke_with(*work, job->stop.get_token()));
+        run();
       } catch (...) { job->result.exception = std::current_exception(); }
       job->finish();
     });

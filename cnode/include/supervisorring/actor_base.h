@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string_view>
 
@@ -23,6 +24,11 @@ namespace detail {
 void fail_if_durable(std::string_view why);
 // The same for a cast that a migrate function has sent. The handoff then fails.
 void fail_if_transferred(std::string_view why);
+
+// Returns a function that runs `work` on another thread, where a fault then counts as one of the
+// calling worker. That worker has to outlive the work.
+std::function<void()> on_behalf_of_worker(std::function<void()> work);
+unsigned offload_threads();
 }  // namespace detail
 
 // A further base for the class of a server on demand. activate() runs in each new object, when it

@@ -67,10 +67,7 @@ struct ClientTarget {
   Term supervisor, id;
   RequestOptions options = {};
 
-  // A library that was built with 0.7 has no `meta` in its options. The tag changes the symbol, so
-  // that only such libraries as use a Client are refused, whereas a new kWorkersAbi refuses all.
-  [[gnu::abi_tag("meta")]] std::shared_ptr<ResponseState> send(ClientVerb,
-                                                               const Term& message = {}) const;
+  std::shared_ptr<ResponseState> send(ClientVerb, const Term& message = {}) const;
 };
 
 }  // namespace detail

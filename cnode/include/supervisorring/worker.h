@@ -16,6 +16,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -32,6 +33,10 @@ namespace supervisorring {
 struct WorkerOptions {
   // A thread for this child alone, for callbacks that compute or block for long
   bool own_thread = false;
+  // Beside a BEAM, the children of this class run in an operating system process of their own, so
+  // their faults restart no other class. That process loads the libraries again. A C node ignores
+  // this option.
+  bool own_process = false;
 };
 
 // What a child spec's start came to.
@@ -82,6 +87,12 @@ class WorkerRegistry {
   bool empty() const { return modules_.empty() && functions_.empty(); }  // knows no factory
   // Registered modules and Module:Function pairs, sorted, as text.
   std::vector<std::string> names() const;
+  struct Class {
+    std::string module;
+    std::optional<std::string> function;
+    WorkerOptions options;
+  };
+  std::vector<Class> classes() const;
 
  private:
   struct Entry {
@@ -102,7 +113,7 @@ class WorkerRegistry {
 
 // Bumped when GenServer, WorkerRegistry, Term or its Node change their layout: a shared object of
 // another version is refused.
-inline constexpr std::uint32_t kWorkersAbi = 7;
+inline constexpr std::uint32_t kWorkersAbi = 8;
 inline constexpr const char* kWorkersAbiSymbol = "supervisorring_workers_abi";
 inline constexpr const char* kWorkersSymbol = "supervisorring_workers";
 inline constexpr const char* kLibrarySymbol = "supervisorring_library";  // only the library has it

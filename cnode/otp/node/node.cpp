@@ -121,6 +121,10 @@ const RpcFunction* Node::function(const Term& module, const Term& name, std::siz
 }
 void Node::log(LogLevel level, const std::string& text) { impl_->log(level, text); }
 void Node::order(const Term& order) { impl_->port->order(order); }
+void Node::tell_worker_process(const Term& port, const Term& input) {
+  impl_->port->tell_worker_process(port, input);
+}
+void Node::tell_port_program(const Term& input) { impl_->port->tell_port_program(input); }
 void Node::stand_in(const Term& name, const Term& pid) { impl_->processes.stand_in(name, pid); }
 
 void Node::run(std::function<void(ProcessContext&)> what, Time now) {

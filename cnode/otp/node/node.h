@@ -49,6 +49,9 @@ struct NodeConfig {
   // Set: it lives beside a BEAM that is connected to these nodes, and uses no cookie, port or epmd.
   std::optional<std::vector<Term>> beam_connected;
   LogLevel port_log_level = LogLevel::info;  // beside a BEAM: lines below it are not sent
+  // It is set in a worker process. The other pids and references of this name are the port
+  // program's.
+  std::optional<std::uint32_t> beam_creation;
 };
 
 // A function that other nodes can call. It calls `done` once, at any time while the node lives.
@@ -107,6 +110,9 @@ class Node {
   // Before start(): who gets the BEAM's inputs that are not for the node itself.
   void on_port_input(std::function<void(ProcessContext&, const Term& input)>);
   void order(const Term&);
+  // These give an input to another program of the same BEAM. `port` owns that program's port.
+  void tell_worker_process(const Term& port, const Term& input);
+  void tell_port_program(const Term& input);
   // A process that is registered as `name` from here on has the pid of this process of the BEAM.
   void stand_in(const Term& name, const Term& pid);
 

@@ -29,7 +29,8 @@ PortLink::PortLink(Kernel& kernel, const std::vector<Term>& connected)
     : kernel_(kernel),
       frames_(kMaxFrame),
       connected_(connected.begin(), connected.end()),
-      heartbeat_at_(Instant{}) {}
+      // A worker process may stand at a breakpoint, so nobody listens for its heartbeat.
+      heartbeat_at_(kernel.config.beam_creation ? std::nullopt : std::optional(Instant{})) {}
 
 // ---- orders ---------------------------------------------------------------------------------
 
@@ -38,7 +39,25 @@ void PortLink::order(const Term& order) {
   ++count_;
 }
 
+void PortLink::tell_worker_process(const Term& port, const Term& input) {
+  order(tuple(atom("relay"), port, binary(external_form(input))));
+}
+
+void PortLink::tell_port_program(const Term& input) {
+  order(tuple(atom("relay"), binary(external_form(input))));
+}
+
+bool PortLink::is_of_port_program(const Term& target) const {
+  const auto& beam = kernel_.config.beam_creation;
+  return beam && (target.is_pid() || target.is_reference()) && target.creation() != *beam &&
+         target.node() == kernel_.identity.node();
+}
+
 void PortLink::log(LogLevel level, const std::string& text) {
+  // The dashboard shows the port program's log.
+  if (kernel_.config.beam_creation &&
+      level >= std::min(kernel_.config.port_log_level, LogLevel::info))
+    return tell_port_program(tuple(atom("log"), integer(static_cast<int>(level)), binary(text)));
   if (level < kernel_.config.port_log_level) return;
   static const Term kLevels[] = {atom("debug"), atom("info"), atom("notice"), atom("warning"),
                                  atom("error")};
@@ -46,6 +65,7 @@ void PortLink::log(LogLevel level, const std::string& text) {
 }
 
 void PortLink::send(const Term& from, const Term& to, const Term& message, Connect connect) {
+  if (is_of_port_program(to)) return tell_port_program(tuple(atom("message"), to, message));
   const std::size_t before = orders_.size();
   order(tuple(connect == Connect::yes ? kSend : kSendNoconnect, to, message));
   const std::size_t bytes = orders_.size() - before;
@@ -127,6 +147,7 @@ void PortLink::bound(const ProcessEntry& self) {
 }
 
 void PortLink::ended(const ProcessEntry& self, const Term& reason) {
+  if (kernel_.config.beam_creation) return;  // The child's stub ends the proxy.
   if (self.bound == ProcessEntry::Bound::proxy) order(tuple(atom("end_proxy"), self.pid, reason));
 }
 
@@ -217,6 +238,13 @@ void PortLink::handle_undecodable(BytesView frame, const std::string& error) {
 
 void PortLink::handle_input(const Term& input) {
   if (input.is_tagged("message", 3) && input[1].is_pid()) return handle_message(input[1], input[2]);
+  if (input.is_tagged("relayed", 3)) return handle_relayed(input);
+  if (input.is_tagged("message", 3) && kernel_.identity.key_of(input[1]))
+    return kernel_.send(Term(), input[1], input[2], Connect::no);
+  if (input.is_tagged("log", 3) && input[1].is_int64() && input[2].is_binary())
+    return kernel_.log(static_cast<LogLevel>(std::clamp<std::int64_t>(
+                           input[1].to_int64(), 0, static_cast<int>(LogLevel::error))),
+                       std::string(input[2].bytes()));
   if (input.is_tagged("down", 4)) return handle_down(input[1], input[2], input[3]);
   if (input.is_tagged("exit", 4) && input[2].is_pid())
     return handle_exit(input[1], input[2], input[3]);
@@ -232,6 +260,19 @@ void PortLink::handle_input(const Term& input) {
   if (!input.is_tuple() || input.size() == 0 || !input[0].is_atom() || !handler_)
     return refuse("expected an input, got " + to_text(input, 300));
   kernel_.run([this, input](ProcessContext& context) { handler_(context, input); });
+}
+
+// {relayed, more | last, Bytes}: the state in a handoff may be larger than a frame.
+void PortLink::handle_relayed(const Term& input) {
+  if (!input[2].is_binary()) return refuse("expected bytes, got " + to_text(input, 300));
+  const bool is_whole = relayed_.empty() && input[1].is_atom("last");
+  if (!is_whole) relayed_ += input[2].bytes();
+  if (!input[1].is_atom("last")) return;
+
+  const auto inner = decode_whole(is_whole ? input[2].bytes() : BytesView(relayed_));
+  Bytes().swap(relayed_);
+  if (inner) handle_input(*inner);
+  else refuse("an input of another program cannot be decoded: " + inner.error());
 }
 
 void PortLink::handle_message(const Term& pid, const Term& message) {
@@ -286,7 +327,7 @@ void PortLink::handle_node(const Term& node, bool up) {
 }
 
 void PortLink::handle_timeout() {
-  if (kernel_.time.now < *heartbeat_at_) return;
+  if (!heartbeat_at_ || kernel_.time.now < *heartbeat_at_) return;
   heartbeat_at_ = kernel_.time.now + kHeartbeat;
   order(tuple(atom("heartbeat")));
 }

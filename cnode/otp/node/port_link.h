@@ -5,6 +5,9 @@
 // order, and so do monitors and calls, which the BEAM answers by their number.
 //
 // A process of this program that others see is bound to a process of the BEAM (ProcessTable).
+//
+// The port program and its worker processes also give each other inputs. The BEAM passes those on
+// as bytes, so it need not be able to decode them.
 #pragma once
 
 #include <deque>
@@ -36,6 +39,8 @@ class PortLink {
 
   // ---- for the rest of the node -------------------------------------------------------------
   void order(const Term& order);
+  void tell_worker_process(const Term& port, const Term& input);
+  void tell_port_program(const Term& input);
   void log(LogLevel level, const std::string& text);
   void send(const Term& from, const Term& to, const Term& message, Connect connect);
   void link(const Term& self, const Term& pid);
@@ -71,12 +76,14 @@ class PortLink {
   std::optional<Instant> next_timeout() const { return heartbeat_at_; }
 
  private:
+  bool is_of_port_program(const Term& target) const;
   void end_frame();
   void count_backlog(const Term& from, const Term& to, std::size_t bytes);
   void release_senders(std::optional<ConnectionId>);
   void handle_frame(BytesView body);
   void handle_undecodable(BytesView frame, const std::string& error);
   void handle_input(const Term& input);
+  void handle_relayed(const Term& input);
   void handle_message(const Term& pid, const Term& message);
   void handle_down(const Term& key, const Term& object, const Term& reason);
   void handle_exit(const Term& self, const Term& from, const Term& reason);
@@ -87,6 +94,7 @@ class PortLink {
   Kernel& kernel_;
   std::function<void(ProcessContext&, const Term&)> handler_;
   FrameReader frames_;
+  Bytes relayed_;  // the pieces of a large input so far
   bool failed_ = false;
   Bytes output_;               // the frames of this step
   std::size_t unwritten_ = 0;  // of earlier steps

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "otp/supervisor/lost_child.h"
 #include "otp/term/failure_summary.h"
 
 namespace supervisorring {
@@ -47,6 +48,7 @@ void Supervisor::started(StartToken token, const Term& pid, Instant now,
   group_starts_.erase(seq);
   Child& child = children_.at(seq);
   child.busy->token = 0;
+  child.busy->suspicions = 0;
   const Term id = child.spec->id;
   const bool answer = std::exchange(child.busy->answer, false);
   const CallId call = child.busy->call;
@@ -67,13 +69,27 @@ void Supervisor::started(StartToken token, const Term& pid, Instant now,
   go_on_with_group(now);
 }
 
-void Supervisor::start_failed(StartToken token, const Term& reason, Instant now) {
+// A start that was lost with its worker process has not failed. If it has faulted itself, the
+// quarantine ends the repeats. A restart has nobody to answer, and its failure would count.
+bool Supervisor::repeats_start(Child& child, const Term& reason) {
+  Busy& busy = *child.busy;
+  if (!lost::is_loss(reason) || busy.abandoned || stop_reason_) return false;
+  return !lost::is_suspect(reason) || busy.start_kind == StartKind::restart ||
+         busy.suspicions++ < lost::kMaxRetries;
+}
+
+void Supervisor::start_failed(StartToken token, const Term& failure, Instant now) {
   const auto it = by_token_.find(token);
   if (it == by_token_.end()) return;
   const Seq seq = it->second;
   by_token_.erase(it);
   Child& child = children_.at(seq);
+  if (!group_stops_.contains(seq) && repeats_start(child, failure))
+    return attempt(seq, child, child.busy->start_kind);
+
+  const Term reason = lost::is_suspect(failure) ? lost::convicted(failure) : failure;
   child.busy->token = 0;
+  child.busy->suspicions = 0;
   const Term id = child.spec->id;
   const StartKind kind = child.busy->start_kind;
   const bool answer = std::exchange(child.busy->answer, false);
@@ -170,6 +186,7 @@ void Supervisor::exited(const Term& pid, const Term& reason, Instant now) {
   child.state = ChildState::down;
   if (stop_reason_) return continue_stop(now);
   if (group_stops_.contains(seq)) return ended_in_group(seq, child, reason, now);
+  if (lost::is_loss(reason)) return restart_lost(seq, child, handing_off, now);
   const RestartType type = child.spec->restart;
   if (type == RestartType::permanent || (type == RestartType::transient && !is_quiet(reason))) {
     report_error("child_terminated", child, reason);
@@ -180,6 +197,14 @@ void Supervisor::exited(const Term& pid, const Term& reason, Instant now) {
   }
   if (!is_quiet(reason)) report_error("child_terminated", child, reason);
   child_ended_for_good(seq, child, now);
+}
+
+// A server on demand is activated again by its next request or timer.
+void Supervisor::restart_lost(Seq seq, Child& child, bool was_handing_off, Instant now) {
+  if (child.spec->is_on_demand() || child.spec->restart == RestartType::temporary)
+    return child_ended_for_good(seq, child, now);
+  if (was_handing_off) return forget(seq, Term(child.spec->id), now);
+  attempt(seq, child, StartKind::restart);
 }
 
 void Supervisor::restart(Seq seq, Child& child, const Term& reason, Instant now) {

@@ -251,6 +251,7 @@ class Supervisor {
     StartKind start_kind = StartKind::first;
     bool answer = false;
     bool abandoned = false;
+    std::uint8_t suspicions = 0;  // deaths of its worker process during this start
   };
   struct Child {
     SharedSpec spec;
@@ -300,6 +301,8 @@ class Supervisor {
   void answer_terminated(Child&);
   static void answer_by(Child&, CallId);
   void attempt(Seq, Child&, StartKind);
+  bool repeats_start(Child&, const Term& reason);
+  void restart_lost(Seq, Child&, bool was_handing_off, Instant now);
   void restart(Seq, Child&, const Term& reason, Instant now);
   void give_up(Child&, const Term& reason, Instant now);
   void end(const Term& reason, SupEndCause cause, Instant now);

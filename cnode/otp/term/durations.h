@@ -34,6 +34,10 @@ class Durations {
     ++counts_[place_of(took)];
     sum_ += took;
   }
+  void add(const Durations& more) {
+    for (std::size_t i = 0; i < counts_.size(); ++i) counts_[i] += more.counts_[i];
+    sum_ += more.sum_;
+  }
   const Counts& counts() const { return counts_; }
   Duration sum() const { return sum_; }
 

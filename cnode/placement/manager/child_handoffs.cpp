@@ -222,7 +222,7 @@ void ChildHandoffs::begin_handoff(const Term& id, const Term& target, handoff::P
                                   Instant now) {
   using namespace handoff;
   const Supervisor::View view = *parts_.children.running(id);
-  const bool native = !native_ || native_(view.spec);
+  const bool native = !native_ || native_(view.spec, view.pid);
   const PeerKind kind = parts_.members.kind_of(target);
   const Term spec = parts_.names.static_spec(id) ? marked_static(view.spec) : to_wire(view.spec);
   Plan plan{id, spec, {view.pid, view.pid, native}, target};

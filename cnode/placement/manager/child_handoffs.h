@@ -45,7 +45,8 @@ class ChildHandoffs {
   explicit ChildHandoffs(const Parts& parts) : parts_(parts) {}
 
   // Tells which children are C++ objects here. By default all are.
-  void set_native(std::function<bool(const ChildSpec&)> native) { native_ = std::move(native); }
+  using IsNative = std::function<bool(const ChildSpec&, const Term& pid)>;
+  void set_native(IsNative native) { native_ = std::move(native); }
   // Tells which C++ instances took long to set up.
   void set_heavy(std::function<bool(const Term& pid)> is_heavy) { is_heavy_ = std::move(is_heavy); }
 
@@ -123,7 +124,7 @@ class ChildHandoffs {
   handoff::Source& out_ = parts_.open.out;
   handoff::Target& in_ = parts_.open.in;
   HandoffSchedule schedule_{parts_.members, out_, parts_.starts.limit()};
-  std::function<bool(const ChildSpec&)> native_;
+  IsNative native_;
   std::function<bool(const Term& pid)> is_heavy_;
   std::function<bool(const Term& node)> can_fall_back_;
   // For each child that is offered to this member as a fallback, the view of that offer.

@@ -92,7 +92,16 @@ void ChildFaults::changed(const Term& name, const std::optional<Term>& value) {
 
 void ChildFaults::record(ProcessContext& context, const ChildFault& fault,
                          const StoreAnswer& then) {
+  // It must not be the second of two.
+  if (fault.token == ChildFault::kOfRequest && has(fault.child))
+    return then(context, StoreResult::ok());
   write(context, fault_name(fault), fault_value(fault), then);
+}
+
+void ChildFaults::note(ProcessContext& context, const ChildFault& fault) {
+  unpublished_.push_back(fault);
+  changed(fault_name(fault), fault_value(fault));
+  publish_crashes(context);
 }
 
 void ChildFaults::write(ProcessContext& context, const Term& name, const Term& value,
@@ -149,6 +158,7 @@ std::optional<Term> ChildFaults::quarantine(const ChildKey& child) const {
   int kills = 0;
   for (const Known& known : by_child_.at(key(child))) {
     if (known.fault.kind == FaultKind::escalated) continue;
+    if (known.fault.text != ChildFault::kActivationKillsNode && !runs_as_cpp_(child)) continue;
     if (++kills == 2 || known.fault.kind == FaultKind::killed_in_first_start)
       return tuple(atom("quarantined"), binary(known.fault.text));
   }

@@ -3,9 +3,11 @@
 // A record never changes, so members can add theirs concurrently. It is kept beside the specs
 // (spec_store.h), as {'$faults', {Supervisor, Id, Token}} => {1, Kind, Text}.
 //
-// A child is quarantined when it has killed two nodes, or one in its first start. A child that has
-// made its supervisor give up everywhere comes back under backoff, and so do all dynamic children
-// that begin a crash loop during the supervisor's probation, since there may be more like it.
+// A child is quarantined when it has killed two nodes or worker processes, or one in its first
+// start. A request's faults do not count, except that the first counts as one of the two on a C
+// node. A fault of C++ code bars the child only where it would run as C++. A child that has made
+// its supervisor give up everywhere comes back under backoff, and so do all dynamic children that
+// begin a crash loop during the supervisor's probation, since there may be more like it.
 #pragma once
 
 #include <optional>
@@ -36,6 +38,11 @@ struct ChildFault {
   std::int64_t token = 0;  // tells the records of one child apart
   Kind kind = Kind::escalated;
   std::string text;
+
+  // The token of a request's fault, so that a child has at most one such record.
+  static constexpr std::int64_t kOfRequest = 0;
+  // The text of the only record that also bars a BEAM's module.
+  static constexpr const char* kActivationKillsNode = "its activation keeps killing its node";
 };
 
 // The file `crash` has the records that a dying node may not have got into the store.
@@ -53,6 +60,9 @@ class ChildFaults : public PeerTopic, public FaultListener {
   // Before the node starts, and after the lists have been loaded.
   void start(std::vector<ChildFault> of_crash_file);
 
+  // By default every child is C++ here.
+  void set_runs_as_cpp(std::function<bool(const ChildKey&)> is) { runs_as_cpp_ = std::move(is); }
+
   // ---- asking --------------------------------------------------------------------------------
   // Returns {quarantined, Text}, or nullopt.
   std::optional<Term> quarantine(const ChildKey&) const;
@@ -65,6 +75,8 @@ class ChildFaults : public PeerTopic, public FaultListener {
 
   // ---- changing. `then` gets ok or {error, Why}, in any process -------------------------------
   void record(ProcessContext&, const ChildFault&, const StoreAnswer& then);
+  // The fault counts here at once, and is recorded as soon as the store takes it.
+  void note(ProcessContext&, const ChildFault&);
   void release(ProcessContext&, const ChildKey&, const StoreAnswer& then);
 
   // ---- other records, which are the marks of supervision/timers/activation_guard.h -------------
@@ -106,6 +118,7 @@ class ChildFaults : public PeerTopic, public FaultListener {
   const Supervisors& supervisors_;
   Stores* stores_ = nullptr;
   FaultListener* listener_ = nullptr;
+  std::function<bool(const ChildKey&)> runs_as_cpp_ = [](const ChildKey&) { return true; };
   OrderedTable<Term, std::vector<Known>> by_child_;  // by {Supervisor, Id}
   std::unordered_map<Term, Incarnation> incarnations_;
   std::vector<ChildFault> unpublished_;  // they count here already

@@ -103,7 +103,7 @@ void PortStream::drain(std::chrono::steady_clock::time_point deadline) {
 }
 
 // A BEAM that writes to a program which has exited closes the port, and drops what it has not read.
-// It would then take a reload or a leave for a crash. macOS reports no unread bytes to a writer.
+// It would then take a leave for a crash. macOS reports no unread bytes to a writer.
 void PortStream::await_reader(std::chrono::steady_clock::time_point deadline) {
   pollfd out{out_.native_handle(), 0, 0};
   int unread = 0;

@@ -186,6 +186,10 @@ int CNode::Impl::run(const Settings& settings) {
                           ", keeps its files in " + path);
   if (!warning.empty()) log(LogLevel::warning, warning);
   for (const std::string& line : libraries.warnings()) log(LogLevel::warning, line);
+  if (std::ranges::any_of(registry.classes(),
+                          [](const auto& each) { return each.options.own_process; }))
+    log(LogLevel::warning,
+        "own_process has no effect on a C node: all classes run in this process");
   NodeConfig node = settings.node;
   node.listen_port = *port;
   complete(composition_config);

@@ -7,9 +7,15 @@
 #include <array>
 #include <atomic>
 #include <csignal>
+#include <cstdio>
+#include <cstdlib>
 #include <mutex>
 #include <string_view>
 #include <thread>
+
+#if __has_include(<execinfo.h>)
+#include <execinfo.h>
+#endif
 
 #include "program/system/system.h"
 #include "worker/child/child_strand.h"
@@ -28,13 +34,18 @@ constexpr auto kFatalSignals = std::to_array<FatalSignal>({{SIGSEGV, "SIGSEGV"},
                                                            {SIGILL, "SIGILL"},
                                                            {SIGABRT, "SIGABRT"},
                                                            {SIGTRAP, "SIGTRAP"}});
-constexpr int kReportMs = 2'000, kReportPollMs = 5;
+constexpr int kReportMs = 4'000, kReportPollMs = 1;
 // Threads that fault at the same time are reported side by side, up to this many.
 constexpr std::size_t kMaxFaults = 64;
 
+// The handler's own frames are fewer than the rest.
+constexpr std::size_t kLoggedFrames = 12;
+using FrameBuffer = std::array<void*, 2 * kLoggedFrames>;
+
 struct PendingFault {
-  const RunningChild* running = nullptr;
-  int signal = 0;
+  const RunningChild* running = nullptr;  // It is null outside of a callback.
+  const char* signal = nullptr;
+  std::span<void* const> frames;
   std::atomic<bool> is_ready{false}, is_reported{false};
 };
 
@@ -42,6 +53,7 @@ std::array<struct sigaction, NSIG> previous_actions;
 std::array<PendingFault, kMaxFaults> pending_faults;
 std::atomic<std::size_t> fault_count{0};
 std::array<int, 2> fault_pipe{-1, -1};  // carries indexes of pending_faults
+std::atomic<const StrayFault*> report_stray{nullptr};
 pid_t node_process = 0;  // A fault in a process that a worker has forked is not the worker's.
 
 // ---- in the signal handler -------------------------------------------------------------------
@@ -55,13 +67,29 @@ void write_error(std::initializer_list<std::string_view> parts) {
     if (::write(STDERR_FILENO, part.data(), part.size()) < 0) return;
 }
 
-void await_report(const RunningChild& running, int signal) {
+// Returns the frames beyond the one that a function of this file returns to. musl cannot unwind.
+std::span<void* const> frames_beyond([[maybe_unused]] const void* return_address,
+                                     [[maybe_unused]] FrameBuffer& buffer) {
+#if __has_include(<execinfo.h>)
+  const int count = ::backtrace(buffer.data(), static_cast<int>(buffer.size()));
+  std::span<void* const> frames(buffer.data(), static_cast<std::size_t>(count));
+  if (const auto own = std::ranges::find(frames, return_address); own != frames.end())
+    frames = {own + 1, frames.end()};
+  return frames.first(std::min(frames.size(), kLoggedFrames));
+#else
+  return {};
+#endif
+}
+
+void await_report(const RunningChild* running, const char* signal, const void* return_address) {
+  FrameBuffer buffer{};
   const std::size_t index = fault_count.fetch_add(1);
   const auto byte = static_cast<unsigned char>(index);
   if (index < kMaxFaults) {
     PendingFault& fault = pending_faults[index];
-    fault.running = &running;
+    fault.running = running;
     fault.signal = signal;
+    fault.frames = frames_beyond(return_address, buffer);
     fault.is_ready = true;
     if (::write(fault_pipe[1], &byte, 1) != 1) return;
   }
@@ -70,19 +98,31 @@ void await_report(const RunningChild& running, int signal) {
     ::poll(nullptr, 0, kReportPollMs);
   }
   // The report needs the heap, whose lock this thread may hold.
-  write_error({name_of_signal(signal), " in the code of the C++ child ",
-               running.strand()->worker().module.atom_name(), ", in ", running.callback(),
-               ": the program ends\n"});
+  if (running != nullptr)
+    write_error({signal, " in the code of the C++ child ",
+                 running->strand()->worker().module.atom_name(), ", in ", running->callback(),
+                 ": the program ends\n"});
+}
+
+// Static destructors would pull their objects from under the other threads, whose faults would then
+// be blamed.
+void handle_exit(const RunningChild& running) {
+  if (::getpid() != node_process) return;
+  await_report(&running, "exit()", __builtin_return_address(0));
+  (void)std::fflush(nullptr);
+  std::_Exit(EXIT_FAILURE);
 }
 
 void handle_fault(int signal, siginfo_t* info, void* context) {
   // SI_USER is positive on macOS.
   const bool is_sent = info->si_code == SI_USER || info->si_code <= 0;
   const RunningChild* const running = RunningChild::in_callback();
-  const bool is_blamed = running != nullptr && running->strand() != nullptr &&
-                         ::getpid() == node_process && (!is_sent || info->si_pid == ::getpid());
-  if (is_blamed) await_report(*running, signal);
+  const bool is_own = ::getpid() == node_process && (!is_sent || info->si_pid == ::getpid());
+  const bool is_blamed = is_own && running != nullptr && running->strand() != nullptr;
   const struct sigaction& previous = previous_actions[static_cast<std::size_t>(signal)];
+  if (is_blamed || (is_own && report_stray != nullptr && previous.sa_handler == SIG_DFL))
+    await_report(is_blamed ? running : nullptr, name_of_signal(signal),
+                 __builtin_return_address(0));
   if (!is_blamed && previous.sa_handler != SIG_DFL && previous.sa_handler != SIG_IGN &&
       (static_cast<unsigned>(previous.sa_flags) & SA_RESETHAND) == 0) {
     if ((previous.sa_flags & SA_SIGINFO) != 0) return previous.sa_sigaction(signal, info, context);
@@ -97,9 +137,13 @@ void handle_fault(int signal, siginfo_t* info, void* context) {
 
 void report_fault(PendingFault& fault) {
   if (!fault.is_ready) return;
-  const ChildStrand& strand = *fault.running->strand();
-  if (const auto& report = strand.home().on_fault)
-    report({strand, name_of_signal(fault.signal), fault.running->callback()});
+  if (fault.running == nullptr) {
+    (*report_stray)(fault.signal, fault.frames);
+  } else {
+    const ChildStrand& strand = *fault.running->strand();
+    if (const auto& report = strand.home().on_fault)
+      report({strand, fault.signal, fault.running->callback(), fault.frames});
+  }
   fault.is_reported = true;
 }
 
@@ -118,6 +162,9 @@ void install_fault_handler() {
   std::call_once(once, [] {
     if (os::private_pipe(fault_pipe) != 0) return;
     node_process = ::getpid();
+    // The first use loads the unwinder, which a signal handler must not do.
+    FrameBuffer unused{};
+    frames_beyond(nullptr, unused);
     std::thread(await_faults).detach();
     struct sigaction action {};
     action.sa_sigaction = handle_fault;
@@ -125,6 +172,12 @@ void install_fault_handler() {
     for (const auto [signal, name] : kFatalSignals)
       ::sigaction(signal, &action, &previous_actions[static_cast<std::size_t>(signal)]);
   });
+}
+
+void blame_all_deaths(StrayFault on_stray) {
+  static const auto* const kReport = new StrayFault(std::move(on_stray));
+  report_stray = kReport;
+  RunningChild::set_on_exit(handle_exit);
 }
 
 }  // namespace supervisorring

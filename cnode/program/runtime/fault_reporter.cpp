@@ -6,6 +6,8 @@
 #include <thread>
 
 #include "program/runtime/node_program.h"
+#include "program/runtime/stack_text.h"
+#include "worker/child/fault.h"
 #include "worker/child/strand_reports.h"
 
 namespace supervisorring {
@@ -27,6 +29,24 @@ std::vector<ChildFault> faults_on_disk(const DataDirectory& files) {
   return faults ? std::move(*faults) : std::vector<ChildFault>();
 }
 
+// Returns nullopt if the fault does not count against its child.
+std::optional<ChildFault> record_of_fault(const CodeFault& fault, const ServerLayer* server) {
+  using enum CodeFault::Cause;
+  if (!fault.child.supervisor.is_atom()) return std::nullopt;
+  // The dispatcher sets a message aside that kills its node, and its server stays in service.
+  if (fault.cause == delivery && server->blames_message()) return std::nullopt;
+  // A pool may have any number of ids, and their records would stay.
+  if (fault.cause == request && fault.is_server) return std::nullopt;
+
+  const auto token = fault.cause == request ? ChildFault::kOfRequest
+                                            : static_cast<std::int64_t>(system_random() >> 8);
+  return ChildFault{{fault.child.supervisor, fault.child.id},
+                    token,
+                    fault.cause == first_start ? ChildFault::Kind::killed_in_first_start
+                                               : ChildFault::Kind::killed_node,
+                    fault.text};
+}
+
 }  // namespace
 
 void FaultReporter::keep_on_disk(const ChildFault& fault) {
@@ -44,33 +64,22 @@ void FaultReporter::forget_on_disk(const ChildFault& fault) {
   else files_.write(kCrashFileName, write_crash_file(faults));
 }
 
-void FaultReporter::report(const StrandFault& fault) {
-  const SupervisedChild& child = fault.strand.child();
-  const bool in_init = std::string_view(fault.callback) == "init";
-  const ChildFault record{{child.supervisor, child.id},
-                          static_cast<std::int64_t>(system_random() >> 8),
-                          in_init && fault.strand.is_first_start()
-                              ? ChildFault::Kind::killed_in_first_start
-                              : ChildFault::Kind::killed_node,
-                          fault.signal + " in " + fault.callback + " on " +
-                              std::string(fault.strand.node().atom_name())};
-  // The dispatcher sets a message aside that kills its node, and its server stays in service.
-  const ServerLayer* const server = fault.strand.server();
-  const bool blames_child =
-      child.supervisor.is_atom() && (server == nullptr || !server->blames_message());
-  if (blames_child) keep_on_disk(record);
+void FaultReporter::report(const StrandFault& signal) {
+  const CodeFault fault = CodeFault::in(signal.strand, signal.signal, signal.callback);
+  const auto record = record_of_fault(fault, signal.strand.server());
+  // At the next start, nothing would keep a request's record from being the second of two.
+  const bool needs_disk = record && fault.cause != CodeFault::Cause::request;
+  if (needs_disk) keep_on_disk(*record);
 
-  auto lines = unlogged_lines(fault.strand);
-  lines.emplace_back(LogLevel::error, fault.signal + " in " +
-                                          describe_callback(fault.strand, fault.callback) +
-                                          ": the program ends");
+  const auto lines = fault_lines(signal, "the program", stack_text(signal.frames));
   const auto progress = std::make_shared<ReportProgress>();
   std::future<bool> is_stored = progress->is_stored.get_future();
   const auto tell = [=, this](ProcessContext& context) {
     if (progress->is_logged.exchange(true)) return;
     for (const auto& [level, text] : lines) context.log(level, text);
-    if (!blames_child) return progress->is_stored.set_value(false);
-    composition_.record_fault(context, record,
+    fail_faulting_call(context, fault);
+    if (!record) return progress->is_stored.set_value(false);
+    composition_.record_fault(context, *record,
                               [progress](bool stored) { progress->is_stored.set_value(stored); });
   };
   driver_.post([this, tell] {
@@ -78,8 +87,8 @@ void FaultReporter::report(const StrandFault& fault) {
     node_.run(tell, Driver::now());
   });
 
-  if (is_stored.wait_for(kAwaitStore) == std::future_status::ready && is_stored.get())
-    forget_on_disk(record);
+  if (is_stored.wait_for(kAwaitStore) == std::future_status::ready && is_stored.get() && needs_disk)
+    forget_on_disk(*record);
   if (!progress->is_logged.exchange(true))
     for (const auto& [level, text] : lines) std::cerr << text << '\n';
   std::this_thread::sleep_for(kLinger);

@@ -1,8 +1,9 @@
-// FaultReporter: what a node does, at best effort, between the fault of a C++ child and its end.
+// FaultReporter: what a C node does, at best effort, between the fault of a C++ child and its end.
 //
 // It writes the file `crash`. Then the node's thread logs the child's last lines and the crash
-// line, and records the fault in the store (placement/owners/child_faults.h). If the store
-// acknowledges that in time, the file is removed again.
+// line, fails the faulting call, and records the fault in the store
+// (placement/owners/child_faults.h). If the store acknowledges that in time, the file is removed
+// again.
 #pragma once
 
 #include <mutex>

@@ -13,6 +13,7 @@
 #include "program/runtime/log.h"
 #include "program/system/system.h"
 #include "storage/postgres/intended_schema.h"
+#include "worker/threads/usable_cores.h"
 
 namespace supervisorring {
 namespace {
@@ -29,6 +30,11 @@ unsigned threads_for(const CNodeOptions& options) {
 std::uint64_t system_random() {
   std::random_device random;
   return static_cast<std::uint64_t>(random()) << 32 | random();
+}
+
+std::uint32_t creation_beside(std::uint32_t of_beam) {
+  const std::uint32_t creation = 0x40000000U | (std::random_device{}() >> 2);
+  return creation == of_beam ? creation ^ 0x20000000U : creation;
 }
 
 std::optional<Error> check_store(const CNodeOptions& options) {
@@ -63,6 +69,7 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
       list_sync_(options.list_sync || options.sync),
       handles_faults_(options.handle_faults) {
   if (options.partitions == "quorum") date_lone_node(kept, composition.ring.self);
+  usable_cores_of_node() = os::usable_cores();
   states_ = std::move(kept.states);
   node.seed = system_random();
   node.secret_random = system_random;

@@ -21,6 +21,9 @@
 namespace supervisorring {
 
 std::uint64_t system_random();
+// The BEAM and all its programs have the same node name. Pids and references must differ, also from
+// those before a restart of the BEAM, since servers save references as the keys of calls.
+std::uint32_t creation_beside(std::uint32_t of_beam);
 
 inline KeptMaps kept_maps(const CNodeOptions& options) {
   if (is_postgres_url(options.store)) return KeptMaps::none;

@@ -15,7 +15,7 @@ namespace supervisorring {
 
 // Of CNodeOptions those that `ringnode port` has; the BEAM says the rest.
 struct PortOptions : CNodeOptions {
-  std::vector<std::string> workers;  // shared objects with native children
+  std::vector<std::string> workers;  // It loads none of them: see worker_program.h.
   bool join_connected = false;
   bool hidden = false;  // the BEAM is a hidden node
 };

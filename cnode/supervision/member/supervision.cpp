@@ -83,23 +83,23 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
         commit_for_caller(context, *state_, sup, {store::Value::of(external_form(state))},
                           std::move(then));
       });
-  native.set_commit(
-      [this](ProcessContext& context, const Term& sup, const ServerWrite& write, StoreAnswer then) {
-        const auto child = calling_child(context, state_->supervisors.find(sup));
-        if (!child) return then(context, StoreError::no_supervisor);
-        state_->committer.save(context, Committer::Source::native, child->key, child->role, Term(),
-                               write, answer_in_caller(context, std::move(then)));
-      });
+  native.set_commit([this](ProcessContext& context, const Term& sup, const ServerWrite& write,
+                           const NativeRuntime::Committed& then) {
+    const auto child = calling_child(context, state_->supervisors.find(sup));
+    if (!child) return then(context, StoreError::no_supervisor, AsCandidate::no);
+    const auto committed = [then, role = AsCandidate{child->role == Role::candidate}](
+                               ProcessContext& own, const StoreResult& result) {
+      then(own, result, role);
+    };
+    state_->committer.save(context, Committer::Source::native, child->key, child->role, Term(),
+                           write, answer_in_caller(context, committed));
+  });
   native.set_read_rows(
       [this](ProcessContext& context, const Term& sup, const Term& query, StoreAnswer then) {
         const auto child = calling_child(context, state_->supervisors.find(sup));
         if (!child) return then(context, StoreError::no_supervisor);
         state_->committer.read_rows(context, child->key, child->role, query,
                                     answer_in_caller(context, std::move(then)));
-      },
-      [this](ProcessContext& context, const Term& sup) {
-        const auto child = calling_child(context, state_->supervisors.find(sup));
-        return child && child->role == Role::candidate;
       });
   node.at_start([this, top = std::move(top)](ProcessContext& context) {
     const auto spawn = [&](std::unique_ptr<Process> process, const Term& name, TrapExit trap) {

@@ -4,6 +4,7 @@
 
 #include "supervision/port/beam_children.h"
 #include "supervision/port/beam_join_guard.h"
+#include "supervision/port/worker_processes.h"
 
 namespace supervisorring {
 
@@ -20,6 +21,12 @@ std::unique_ptr<ChildHost> Beam::children_of(LocalSup& local, const WorkerRegist
 std::unique_ptr<JoinGuard> Beam::join_guard(const JoinGuardParts& parts, const Term& from,
                                             std::vector<Term> members) {
   return std::make_unique<BeamJoinGuard>(*this, parts, from, std::move(members));
+}
+
+void Beam::time_is(std::chrono::microseconds correction, std::chrono::microseconds doubt) {
+  constexpr std::chrono::milliseconds kUnit(1);
+  order(tuple(atom("time"), integer(correction / kUnit), integer(doubt / kUnit)));
+  if (workers != nullptr) workers->time_is(correction, doubt);
 }
 
 std::vector<Term::Pair> Beam::kept_for(const char* kind, const Term& supervisor) const {

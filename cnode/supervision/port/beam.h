@@ -32,6 +32,7 @@
 namespace supervisorring {
 
 class BeamChildren;
+class WorkerProcesses;
 
 class Beam : public Host, public HostFactory {
  public:
@@ -75,10 +76,7 @@ class Beam : public Host, public HostFactory {
   void state_dropped(const Term& supervisor, const Term& id, const std::string& cause) override {
     order(tuple(atom("state_dropped"), supervisor, id, binary(cause)));
   }
-  void time_is(std::chrono::microseconds correction, std::chrono::microseconds doubt) override {
-    constexpr std::chrono::milliseconds kUnit(1);
-    order(tuple(atom("time"), integer(correction / kUnit), integer(doubt / kUnit)));
-  }
+  void time_is(std::chrono::microseconds correction, std::chrono::microseconds doubt) override;
   void dead_letter(const Term& details) override { order(tuple(atom("dead_letter"), details)); }
   void child_failed(const Term& supervisor, const Term& id, const Term& reason,
                     std::optional<Duration> delay) override {
@@ -86,7 +84,8 @@ class Beam : public Host, public HostFactory {
                 delay ? integer(*delay / std::chrono::milliseconds(1)) : atom("infinity")));
   }
 
-  VmResources resources;  // as the BEAM has reported them last
+  WorkerProcesses* workers = nullptr;  // It is null if the C++ children run in this process.
+  VmResources resources;               // as the BEAM has reported them last
   // Until when join guards wait for supervisors to start here. The first guard sets it.
   std::optional<Instant> supervisors_start_by;
   // The children of each local supervisor that runs, by supervisor.

@@ -1,4 +1,5 @@
 #include "supervision/port/beam_children.h"
+#include "supervision/port/worker_processes.h"
 
 #include <unordered_set>
 
@@ -209,13 +210,19 @@ void BeamChildren::beam_exited(ProcessContext& context, const Term& pid, const T
 void BeamChildren::start_native(ProcessContext& context, const SupStart& start, NativeStart native,
                                 Role role) {
   const Term name = local_name(native.worker);
+  Term proxy = name;
+  if (beam_.workers != nullptr) {
+    native.mfa = start.spec->start;
+    native.port = beam_.workers->port_for(native.worker);
+    proxy = tuple(name, native.port);
+  }
   awaiting_proxy_.emplace(start.token, std::move(native));
   const Term order =
       role == Role::candidate
           ? tuple(atom("start_candidate"), sup_->name, Term::unsigned_integer(start.token),
-                  start.spec->id, atom("proxy"), name)
+                  start.spec->id, atom("proxy"), proxy)
           : tuple(atom("start_proxy"), sup_->name, Term::unsigned_integer(start.token),
-                  start.spec->id, name, local_.tag_of(start.call),
+                  start.spec->id, proxy, local_.tag_of(start.call),
                   Term::unsigned_integer(start.place));
   const auto last = name.is_atom() ? proxies_.find(name) : proxies_.end();
   if (last == proxies_.end() || context.is_alive(last->second)) return beam_.order(order);

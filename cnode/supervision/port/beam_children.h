@@ -1,8 +1,9 @@
 // BeamChildren: the children of one local supervisor beside a BEAM
 // (supervision/supervisor/child_host.h).
 //
-// A BEAM child runs on the BEAM, held by a keeper. A C++ child runs here, and a proxy on the BEAM
-// stands for it. A local supervisor that starts takes over what this program's predecessor left.
+// A BEAM child runs on the BEAM, held by a keeper. A C++ child runs in a worker process, and a
+// proxy on the BEAM stands for it. A local supervisor that starts takes over what this program's
+// predecessor left.
 #pragma once
 
 #include <unordered_map>

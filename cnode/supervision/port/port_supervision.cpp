@@ -36,6 +36,23 @@ std::vector<Term> sorted(const Term& list) {
   return terms;
 }
 
+// A BEAM that owns no child of the supervisor shows the quarantine of those that do.
+bool would_run_as_cpp(const SupervisionState& all, const ChildKey& child) {
+  const SupervisorState* const sup = all.find(child.supervisor);
+  if (sup == nullptr) return !all.workers.empty();
+  const OwnerSet& owners = sup->flags.members;
+  const bool is_left_out = owners.kind == OwnerSet::Kind::listed &&
+                           std::ranges::count(owners.nodes, all.ring.self()) == 0;
+  if (is_left_out || owners.kind == OwnerSet::Kind::native) return true;
+
+  if (sup->is_unlisted(child.id))
+    return has_class_for(all.workers, sup->flags.on_demand->spec_for(child.id));
+  if (const auto view = sup->local ? sup->local->find(child.id) : std::nullopt)
+    return has_class_for(all.workers, view->spec);
+  const SharedSpec spec = sup->manager ? sup->manager->names().spec_of(child.id) : SharedSpec();
+  return spec ? has_class_for(all.workers, *spec) : !all.workers.empty();
+}
+
 std::vector<Term> ascending(const LwwSet& set) {
   std::vector<Term> members = set.members();
   std::reverse(members.begin(), members.end());
@@ -65,6 +82,8 @@ PortSupervision::PortSupervision(Node& node, Supervision& supervision,
       beam_(node, *attach_),
       requests_(node, beam_, request_parts(*supervision.state()), leave_) {
   supervision_.state()->set_host(beam_, beam_);
+  supervision_.state()->faults.set_runs_as_cpp(
+      [this](const ChildKey& child) { return would_run_as_cpp(*supervision_.state(), child); });
   before_ = kept_sets(*attach_);
   node.stand_in(atom("Elixir.NanoRing"), attach_->nano_ring);
   node.stand_in(kSuperSupName, attach_->super_sup);
@@ -72,6 +91,20 @@ PortSupervision::PortSupervision(Node& node, Supervision& supervision,
   node.on_port_input(
       [this](ProcessContext& context, const Term& input) { handle_input(context, input); });
   node.at_start([this](ProcessContext& context) { take_over(context); });
+}
+
+void PortSupervision::use_worker_processes(WorkerRegistry& registry,
+                                           WorkerProcesses::HasLibraries has_libraries) {
+  SupervisionState& all = *supervision_.state();
+  workers_ =
+      std::make_unique<WorkerProcesses>(node_, all.native, registry, all.faults, has_libraries);
+  beam_.workers = workers_.get();
+  node_.define_function(
+      "supervisorring", "reload", 0,
+      [this](ProcessContext& context, const std::vector<Term>&, RpcDone done) {
+        workers_->reload(context, std::move(done));
+      },
+      Callers::operators);
 }
 
 // ---- supervisors ----------------------------------------------------------------------------
@@ -243,6 +276,7 @@ void PortSupervision::handle_leave(ProcessContext& context, const Term& input) {
 }
 
 void PortSupervision::handle_input(ProcessContext& context, const Term& input) {
+  if (workers_ && workers_->handle_input(context, input)) return;
   if (input.is_tagged("request", 4)) return requests_.handle(context, input[1], input[2], input[3]);
   if (input.is_tagged("child_started", 4)) return handle_child_started(context, input);
   if (input.is_tagged("child_exited", 4)) return handle_child_exited(context, input);

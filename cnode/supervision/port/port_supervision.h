@@ -15,6 +15,7 @@
 #include "supervision/member/supervision.h"
 #include "supervision/port/beam.h"
 #include "supervision/port/port_requests.h"
+#include "supervision/port/worker_processes.h"
 
 namespace supervisorring {
 
@@ -23,6 +24,10 @@ class PortSupervision {
   using Leave = PortRequests::Leave;
   // Before the node starts. The arguments outlive this object and the node's processes.
   PortSupervision(Node&, Supervision&, std::shared_ptr<const PortAttach> attach, Leave leave);
+
+  // Has the C++ children run in worker processes, whose classes go into `registry`.
+  void use_worker_processes(WorkerRegistry& registry, WorkerProcesses::HasLibraries);
+  const WorkerProcesses* workers() const { return workers_.get(); }
 
   // In the membership's process, after each change of its sets or of the view.
   void sets_changed(ProcessContext&, const Membership&);
@@ -51,6 +56,7 @@ class PortSupervision {
   const Leave leave_;
   Beam beam_;
   PortRequests requests_;
+  std::unique_ptr<WorkerProcesses> workers_;
   std::optional<MembershipConfig::Sets> before_;  // what a predecessor saw, until the first view
   Term sets_;                                     // {NodeSet, UpSet} as they are
   // Supervisors that wait until the other members have said what they run: by name, the pid of

@@ -23,6 +23,12 @@ inline bool has_class_for(const WorkerRegistry& workers, const ChildSpec& spec) 
   return !workers.empty() && workers.resolve(spec.start);
 }
 
+// A reload may have added or removed the class of a running instance.
+inline bool is_native_instance(const WorkerRegistry& workers, const NativeRuntime& native,
+                               const ChildSpec& spec, const Term& pid) {
+  return native.remote() != nullptr ? native.remote()->runs(pid) : has_class_for(workers, spec);
+}
+
 // The children of one local supervisor.
 class ChildHost {
  public:

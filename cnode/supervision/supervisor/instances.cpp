@@ -63,7 +63,7 @@ void Instances::execute(ProcessContext& context, const handoff::Command& command
 bool Instances::is_native(const Term& id) const {
   if (settings_.host->kind() == MemberKind::native || halted_.contains(id)) return true;
   const auto view = sup_.local->find(id);
-  return view && has_class_for(workers_, view->spec);
+  return view && is_native_instance(workers_, native_, view->spec, view->pid);
 }
 
 void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff::Pause& pause) {
@@ -417,12 +417,10 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
   const SharedSpec spec(std::get<ChildSpec>(std::move(checked)));
   if (const auto quarantine = faults_.quarantine(key_of(ticket)))
     return fail(context, ticket, to_text(*quarantine, 300));
-  const bool native =
-      settings_.host->kind() == MemberKind::native || has_class_for(workers_, *spec);
   const Candidate fresh{ticket,
                         spec,
                         sup_.local->reserve_token(),
-                        native,
+                        false,
                         settings_.host->kind() == MemberKind::native && start.offer.native,
                         start.offer.holder,
                         !start.offer.native};
@@ -430,7 +428,20 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
   local_.fallback_starts().ask_about(context, *spec);
   starting_.emplace(fresh.token, ticket.id);
   store_.begin(key_of(ticket), Role::candidate, start.offer.intent == handoff::Intent::shadow);
-  if (!native)
+  start_candidate(context, ticket);
+}
+
+void Instances::start_candidate(ProcessContext& context, const Ticket& ticket) {
+  Candidate* const wanted = candidate(ticket);
+  if (wanted == nullptr) return;
+  const SharedSpec spec = wanted->spec;
+  const auto retry = [this, ticket](ProcessContext& own) { start_candidate(own, ticket); };
+  if (native_.remote() != nullptr && native_.remote()->delays_start(context, spec->start, retry))
+    return;
+
+  wanted->native = settings_.host->kind() == MemberKind::native || has_class_for(workers_, *spec);
+  const Candidate fresh = *wanted;
+  if (!fresh.native)
     return (void)host_.start(context, {.token = fresh.token, .spec = spec}, Role::candidate);
 
   // An instance that was stopped first still has its process, and with it the registered name.

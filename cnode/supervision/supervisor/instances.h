@@ -101,6 +101,7 @@ class Instances {
   void run(ProcessContext&, const Ticket&, const handoff::Start&);
   void run(ProcessContext&, const Ticket&, const handoff::Adopt&);
   void run(ProcessContext&, const Ticket&, const handoff::Discard&);
+  void start_candidate(ProcessContext&, const Ticket&);
   void start_native(ProcessContext&, const Candidate&);
   void hold_unless_migrated(ProcessContext&, const Candidate&);
   void prepare(ProcessContext&, const Candidate&);

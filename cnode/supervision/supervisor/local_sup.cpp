@@ -5,6 +5,7 @@
 #include "cluster/gossip/evidence.h"
 #include "cluster/gossip/partition.h"
 #include "cluster/member/shared_terms.h"
+#include "otp/supervisor/lost_child.h"
 #include "otp/supervisor/start_answer.h"
 #include "otp/supervisor/start_attempt.h"
 #include "otp/term/failure_summary.h"
@@ -107,6 +108,11 @@ void LocalSup::handle_exit(ProcessContext& context, const Term& pid, const Term&
 
 void LocalSup::exited(ProcessContext& context, const Term& pid, const Term& reason) {
   if (instances_->exited(context, pid, reason)) return;
+  // The next step of its start would see only `noproc`, which is a failure that counts.
+  if (starting_ids_.contains(pid) && lost::is_loss(reason)) {
+    const auto start = std::ranges::find(in_init_, pid, &decltype(in_init_)::value_type::second);
+    return native_started(context, start->first, Term(), reason);
+  }
   if (sup_->local->id_of(pid)) parts_.ambiguous_exits.note(pid, reason);
   if (const auto id = sup_->flags.on_demand ? sup_->local->id_of(pid) : std::nullopt)
     activator_->server_exited(*id, reason);
@@ -247,8 +253,24 @@ void LocalSup::edit_messages(ProcessContext& context, const SupStart& start) {
       });
 }
 
+bool LocalSup::awaits_worker_process(ProcessContext& context, const SupStart& start) {
+  RemoteWorkers* const remote = parts_.native.remote();
+  if (remote == nullptr) return false;
+
+  // The store's admission may have run out by then.
+  const auto retry = [this, start](ProcessContext& own) {
+    if (unadmitted_.erase(start.token) == 0) return;
+    this->start(own, start);
+    perform(own);
+  };
+  if (!remote->delays_start(context, start.spec->start, retry)) return false;
+  unadmitted_.insert(start.token);
+  return true;
+}
+
 void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
   if (editor_->awaits_start(start.spec->id)) return edit_messages(context, start);
+  if (awaits_worker_process(context, start)) return;
   const ChildKey child{sup_->name, start.spec->id};
   if (const auto quarantine = parts_.faults.quarantine(child))
     return sup_->local->start_failed(start.token, *quarantine, context.time().now);

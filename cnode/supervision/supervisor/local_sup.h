@@ -143,6 +143,7 @@ class LocalSup : public Process {
   bool is_first_start(const SupStart&) const;
   void start(ProcessContext&, const SupStart&);
   void start_admitted(ProcessContext&, const SupStart&);
+  bool awaits_worker_process(ProcessContext&, const SupStart&);
   void edit_messages(ProcessContext&, const SupStart&);
   void give_state(ProcessContext&, StartToken, const Term& id, const Term& pid);
   void end_start(ProcessContext&, const SupAbandon&);
@@ -165,7 +166,7 @@ class LocalSup : public Process {
     Term id, result;
   };
   std::vector<StartDone> starts_done_;         // since the child manager was told last
-  std::unordered_set<StartToken> unadmitted_;  // starts that wait for the store
+  std::unordered_set<StartToken> unadmitted_;  // starts that wait for the store or for a class
   std::unordered_set<StartToken> waiting_;  // for the code of the C++ child's last copy to return
   std::unordered_map<StartToken, Term> in_init_;  // pids of C++ children
   struct NativeStarting {

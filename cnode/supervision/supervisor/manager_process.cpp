@@ -46,8 +46,9 @@ void ManagerProcess::started(ProcessContext& context) {
   sup_->manager->handoffs().set_heavy(
       [&native = parts_.native](const Term& pid) { return native.is_heavy(pid); });
   if (parts_.settings.host->kind() == MemberKind::beam)
-    sup_->manager->handoffs().set_native([&workers = parts_.workers](const ChildSpec& spec) {
-      return has_class_for(workers, spec);
+    sup_->manager->handoffs().set_native([&workers = parts_.workers, &native = parts_.native](
+                                             const ChildSpec& spec, const Term& pid) {
+      return is_native_instance(workers, native, spec, pid);
     });
   else
     sup_->manager->fallbacks().set_has_class([&workers = parts_.workers](const ChildSpec& spec) {

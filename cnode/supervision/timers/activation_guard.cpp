@@ -1,4 +1,5 @@
 #include "supervision/timers/activation_guard.h"
+#include "otp/supervisor/lost_child.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -19,8 +20,18 @@ void remember_server(std::unordered_set<Term>& servers, const Term& server) {
   servers.insert(server);
 }
 
+// No member has this incarnation, so such a mark counts at once.
+const Term kDeadWorkerProcess = atom("worker_process");
+
+// A fault with a culprit leads to a quarantine instead. So this is what remains of repeated deaths
+// without one.
+bool has_killed_workers(const ServerAnswer& answer) {
+  return answer.kind == ServerAnswer::Kind::failed && lost::is_own_fault(answer.value);
+}
+
 // An activation that hangs has not killed its node either.
 bool has_survived(const ServerAnswer& answer) {
+  if (has_killed_workers(answer)) return false;
   return answer.kind != ServerAnswer::Kind::unavailable || answer.value.is_atom("timeout");
 }
 
@@ -45,7 +56,13 @@ std::optional<ActivationMark> ActivationMark::from(const Term& name, const Term&
 
 void ActivationGuard::suspect(const Term& server) { remember_server(suspected_, server); }
 
-void ActivationGuard::activate(ProcessContext& context, const Term& server, const Then& then) {
+void ActivationGuard::activate(ProcessContext& context, const Term& server, const Then& done) {
+  const Then then = [this, server, done](ProcessContext& own, const ServerAnswer& answer) {
+    if (!has_killed_workers(answer)) return done(own, answer);
+    cleared_.erase(server);
+    save(own, server, {deaths_of(server) + 1, own.node_name(), kDeadWorkerProcess},
+         [done, answer](ProcessContext& in) { done(in, answer); });
+  };
   if (!suspected_.contains(server) && !marks_.contains(server))
     return access_.activate(context, server, then);
   const Then conclude = [this, server, then](ProcessContext& own, const ServerAnswer& answer) {
@@ -104,10 +121,14 @@ void ActivationGuard::attempt(ProcessContext& context, const Term& server,
 }
 
 void ActivationGuard::quarantine(ProcessContext& context, const Term& server, const Then& then) {
+  const bool is_of_workers = std::ranges::any_of(marks_of(server), [](const Known& known) {
+    return known.mark.incarnation == kDeadWorkerProcess;
+  });
   // One record of this kind is enough for a quarantine.
   const ChildFault fault{key_of_server(server), static_cast<std::int64_t>(context.random() >> 8),
                          ChildFault::Kind::killed_in_first_start,
-                         "its activation keeps killing its node"};
+                         is_of_workers ? "its activation keeps killing its worker process"
+                                       : ChildFault::kActivationKillsNode};
   context.log(LogLevel::error,
               "server " + to_text(server[1], 200) + " of " + to_text(server[0], 100) +
                   " is quarantined until it is restarted or deleted: " + fault.text);
@@ -125,6 +146,7 @@ std::span<const ActivationGuard::Known> ActivationGuard::marks_of(const Term& se
 }
 
 bool ActivationGuard::has_died(const ActivationMark& mark) const {
+  if (mark.incarnation == kDeadWorkerProcess) return true;
   const Term current = views_.incarnation_of(mark.node);
   if (!current.is_nil()) return current != mark.incarnation;
   return !peers_.ring.is_up(mark.node) && !peers_.has_left(mark.node);

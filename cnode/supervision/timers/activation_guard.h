@@ -8,7 +8,8 @@
 // expire after ten minutes.
 //
 // Invariants:
-// 1. A mark counts only when the run of the member that it names has ended.
+// 1. A mark counts only when the run of the member that it names has ended, or if it was written
+//    after a worker process had died under the activation.
 // 2. The marks are removed before the caller gets the pid, so no handler's kill counts for them.
 // 3. A mark that cannot be written or removed stops no activation.
 #pragma once

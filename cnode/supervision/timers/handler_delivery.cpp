@@ -65,6 +65,14 @@ void HandlerDelivery::report_failure(ProcessContext& context, const Term& reason
 
 // ---- suspects --------------------------------------------------------------------------------
 
+MessageRow HandlerDelivery::after_worker_death(MessageRow row) {
+  RowNotes notes = RowNotes::in(row.body);
+  notes.marks = notes.marks.value_or(0);
+  notes.marked_in = Term();
+  row.body = with_notes(row.body, notes);
+  return row;
+}
+
 void HandlerDelivery::try_suspect(ProcessContext& context, std::int64_t marks) {
   if (!parts_.suspects.may_have_killed(context, rows_.front(), target_pid_)) --marks;
   if (marks <= 0) return mark(context, 1);

@@ -25,6 +25,10 @@ class HandlerDelivery : public Delivery {
   static std::optional<std::chrono::milliseconds> delay_asked_in(const ServerAnswer&);
   static std::string server_text(const Term& server);
 
+  // Returns the row as a suspect whose last attempt has killed a worker process. Its member has
+  // survived, so the mark would not count otherwise.
+  static MessageRow after_worker_death(MessageRow);
+
   // It goes on with one of the next three.
   void try_suspect(ProcessContext&, std::int64_t marks);
   virtual void attempt(ProcessContext&) = 0;

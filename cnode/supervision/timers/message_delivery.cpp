@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "otp/supervisor/lost_child.h"
 #include "otp/term/failure_summary.h"
 #include "supervision/timers/due_scanner.h"
 #include "supervision/timers/row_times.h"
@@ -212,6 +213,8 @@ void MessageDelivery::acknowledge(ProcessContext& context,
   // A later delivery may have added a mark, which this one must not overwrite.
   if (has_died && !is_current()) return concluded(context, {});
   if (has_died && !marked_.empty()) rows_ = std::exchange(marked_, {});
+  if (has_died && lost::may_be_cause(obstacle->value))
+    rows_[delivered_] = after_worker_death(rows_[delivered_]);
   for (std::size_t index = delivered_; index < marked_.size(); ++index)
     operations.push_back(table::update(rows_[index], rows_[index].due, rows_[index].body));
   if (obstacle) operations.push_back(postponement(context, *obstacle));

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "otp/supervisor/lost_child.h"
 #include "worker/server/call_format.h"
 #include "worker/server/wall_time.h"
 
@@ -15,6 +16,7 @@ constexpr Duration kActivationTimeout = std::chrono::seconds(10);
 constexpr Duration kDeliveryTimeout = std::chrono::minutes(10);
 
 bool is_sudden_death(const Term& reason) {
+  if (lost::may_be_cause(reason)) return true;
   for (const char* const orderly : {"noproc", "timeout", "normal", "shutdown", "killed"})
     if (reason.is_atom(orderly) || reason.is_tagged(orderly, 2)) return false;
   return !reason.is_tagged("mailbox_full", 2);

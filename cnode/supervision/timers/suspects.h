@@ -3,7 +3,7 @@
 // A row is a suspect if it was due when a member died or this one started. It gets a saved mark
 // before each attempt, and loses its marks when an attempt returns. A mark stays only if a member
 // or the instance has died since, and not if the instance's member is in the view with the same
-// incarnation.
+// incarnation. The death of a worker process counts because the delivery that sees it says so.
 //
 // With one mark a row runs as usual, with two beside at most seven other suspects, and with three
 // alone. If that attempt does not return either, the row becomes a dead letter. The member of its

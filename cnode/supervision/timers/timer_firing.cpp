@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "otp/supervisor/lost_child.h"
 #include "supervision/timers/due_scanner.h"
 #include "supervision/timers/row_times.h"
 
@@ -44,6 +45,10 @@ void TimerFiring::fired(ProcessContext& context, const ServerAnswer& answer) {
   end_turn(context);
   const auto timer = TimerBody::from(row().body);
   if (answer.has_died) parts_.suspects.instance_died(context);
+  if (answer.has_died && lost::may_be_cause(answer.value) && is_current()) {
+    const MessageRow suspect = after_worker_death(marked_.empty() ? row() : marked_.front());
+    return conclude(context, {table::update(row(), row().due, suspect.body)});
+  }
   if (delay_asked_in(answer)) return postpone_timer(context, answer);
   if (answer.kind == ServerAnswer::Kind::unavailable && !answer.has_died && !marked_.empty())
     return conclude(context, {table::update(row(), row().due, row().body)});

@@ -1,10 +1,25 @@
 #include "supervisorring/actor_base.h"
 
+#include <algorithm>
 #include <stdexcept>
 
 #include "worker/child/child_strand.h"
+#include "worker/child/fault.h"
+#include "worker/threads/running_child.h"
+#include "worker/threads/usable_cores.h"
 
 namespace supervisorring {
+
+std::function<void()> detail::on_behalf_of_worker(std::function<void()> work) {
+  return [&strand = ChildStrand::running(), work = std::move(work)] {
+    const RunningChild::Turn turn(strand);
+    const RunningChild::Callback callback(kOffloadCallback);
+    work();
+  };
+}
+
+// With one thread, a single long job would hold up all others.
+unsigned detail::offload_threads() { return std::max(usable_cores_of_node().load(), 2U); }
 
 ActorBase& ActorBase::current() {
   ActorBase* const actor = ChildStrand::running().actor();

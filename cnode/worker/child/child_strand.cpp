@@ -133,6 +133,7 @@ int ChildStrand::handle_mailbox() {
     dispatch(next->event);
     if (work_->start.is_unanswered()) state_ = work_->start.resume(*this);
     else if (state_ == State::running && runs_callback) runner().finish_job();
+    if (!work_->request.is_nil() && !is_suspended()) work_->request = Term();
     if (work_->freeze && !holds_messages()) handle_freeze({*std::exchange(work_->freeze, {})});
   }
   if (work_ && work_->calls > 0)
@@ -364,8 +365,10 @@ void ChildStrand::handle_message(const Term& message, WallMs deadline) {
     return handle_message(request_meta::bare_message(message), deadline);
   }
   if (!runner().begin_message(message)) return;
-  if (message.is_tagged("$gen_cast", 2))
+  if (message.is_tagged("$gen_cast", 2)) {
+    work().request = message;
     return guarded("handle_cast", [&] { react(object_->handle_cast(message[1])); });
+  }
   if (message.is_tagged("system", 3))
     return message[2].is_atom("suspend") ? handle_suspend(message[1])
                                          : show_state(*this, message[1], message[2]);
@@ -376,6 +379,7 @@ void ChildStrand::handle_message(const Term& message, WallMs deadline) {
 }
 
 void ChildStrand::handle_call(const Term& message, WallMs deadline) {
+  work().request = message;
   guarded("handle_call", [&] {
     ++work().calls;
     runner().serve(GenServer::From{message[1]}, message[2], deadline);

@@ -138,6 +138,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   }
   // Another thread may call it while this one stands still.
   std::span<const ChildAction> turn_actions() const;
+  // The same. Returns the call or cast whose handler runs or is suspended, or [].
+  Term request() const { return work_ ? work_->request : Term(); }
   // It has a value if a checkpoint has been asked for in this turn: the replies that wait for it.
   std::optional<std::vector<child_action::Reply>>& wanted_checkpoint() { return work().checkpoint; }
   GenServer* object() const { return object_.get(); }
@@ -163,6 +165,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
     std::vector<ChildAction> actions;  // of this turn
     Awaited awaited;
     Term meta;
+    Term request;
     std::optional<PauseStep> freeze;  // It waits for a suspended handler.
     std::optional<std::vector<child_action::Reply>> checkpoint;
     [[no_unique_address]] StrandStart start;  // `calls` fits into its padding.

@@ -94,6 +94,15 @@ std::vector<std::string> WorkerRegistry::names() const {
   return names;
 }
 
+std::vector<WorkerRegistry::Class> WorkerRegistry::classes() const {
+  std::vector<Class> classes;
+  classes.reserve(modules_.size() + functions_.size());
+  for (const auto& [module, entry] : modules_) classes.push_back({module, {}, entry.options});
+  for (const auto& [key, entry] : functions_)
+    classes.push_back({key.first, key.second, entry.options});
+  return classes;
+}
+
 bool WorkerRegistry::has(std::string_view module) const { return modules_.contains(module); }
 
 Error WorkerRegistry::unknown(const Term& module) const {

@@ -124,13 +124,25 @@ void NativeChild::ended(ProcessContext& context, const Term& reason) {
   }
   --runtime_.running;
   runtime_.heavy.erase(context.self());
-  if (strand_->is_released()) return;
+  const bool is_released = strand_->is_released();
+  if (runtime_.tell_stub) tell_stub_of_end(context, reason, !is_released);
+  if (is_released) return;
   const Worker& worker = strand_->worker();
   runtime_.dying.insert_or_assign(
       context.self(),
       StuckChild{context.self(), worker.name, worker.module, reason, context.time().now,
                  strand_->child().supervisor, strand_->child().id});
   strand_->kill();
+}
+
+// This takes its turn behind the answer to the start.
+void NativeChild::tell_stub_of_end(ProcessContext& context, const Term& reason,
+                                   bool code_still_runs) const {
+  const Term event = tuple(
+      atom("ended"), too_deep_to_share(measure(reason)) ? binary(to_text(reason, 500)) : reason,
+      Term::boolean(code_still_runs));
+  context.run_in(runtime_.home->janitor, [&runtime = runtime_, pid = context.self(), event](
+                                             ProcessContext&) { runtime.tell_stub(pid, event); });
 }
 
 // ---- messages -------------------------------------------------------------------------------
@@ -395,7 +407,10 @@ void NativeChild::dispatch(ProcessContext& context, ChildAction& any) {
       [&](const action::LeaveAll&) {
         memberships().leave_all_but(context, strand_->worker().name);
       },
-      [&](const action::SlowSetup&) { runtime_.heavy.insert(context.self()); },
+      [&](const action::SlowSetup&) {
+        if (runtime_.tell_stub) runtime_.tell_stub(context.self(), atom("heavy"));
+        else runtime_.heavy.insert(context.self());
+      },
       [&](const action::Previewed& a) {
         context.reply(a.from, unless_undecodable(a.state, false));
       },

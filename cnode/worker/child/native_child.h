@@ -26,16 +26,20 @@ struct NativeRuntime::Impl {
   explicit Impl(StrandPool& strands) : home(std::make_shared<StrandHome>(strands)) {}
   // Spawns the janitor with the first child. False: there is no room for it.
   bool ensure_janitor(ProcessContext& context);
+  // The code of that ended child has returned.
+  void release(ProcessContext&, const Term& pid);
 
   const std::shared_ptr<StrandHome> home;
   Term control;  // a reference, once there is a janitor
   Checkpoint checkpoint;
   CommitServer commit;
   ReadRows read_rows;
-  IsCandidate is_candidate;
   ClaimEpoch claim_epoch;
   Beams beams = [](const Term&) { return std::vector<Term>(); };
   CastDropped cast_dropped = [](const SupervisedChild&, Instant) {};
+  RemoteWorkers* remote = nullptr;
+  // It is set in a worker process, and takes the events of worker/remote/worker_messages.h.
+  std::function<void(const Term& pid, const Term& event)> tell_stub;
   StuckCallbacks callbacks;
   std::size_t running = 0;
   std::unordered_set<Term> heavy;              // pids
@@ -167,6 +171,7 @@ class NativeChild : public MailboxProcess {
   PauseStep next_step();
   void answer_start(ProcessContext&, NativeStartResult result);
   void finish_end(ProcessContext&);
+  void tell_stub_of_end(ProcessContext&, const Term& reason, bool code_still_runs) const;
   std::string describe() const { return log_prefix(*strand_); }
 
   // Until the start has been answered.

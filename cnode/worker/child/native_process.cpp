@@ -28,12 +28,7 @@ class Janitor : public Process {
       std::lock_guard lock(runtime_.home->mutex);
       released.swap(runtime_.home->released);
     }
-    for (const Term& pid : released) {
-      runtime_.dying.erase(pid);
-      const auto waiting = runtime_.waiting.extract(pid);
-      if (waiting.empty()) continue;
-      for (const Term& from : waiting.mapped()) context.reply(from, atom("ok"));
-    }
+    for (const Term& pid : released) runtime_.release(context, pid);
   }
 
  private:
@@ -70,7 +65,8 @@ void kill_native(ProcessContext& context, NativeRuntime& runtime, const Term& pi
 
 bool NativeRuntime::Impl::ensure_janitor(ProcessContext& context) {
   if (!home->janitor.is_nil()) return true;
-  control = context.make_ref();
+  // A worker process has that of its port program.
+  if (control.is_nil()) control = context.make_ref();
   home->node = context.node_name();
   home->ring_time = context.ring_time();
   SpawnOptions options;
@@ -78,6 +74,16 @@ bool NativeRuntime::Impl::ensure_janitor(ProcessContext& context) {
   const auto pid = context.spawn(std::make_unique<Janitor>(*this), options);
   if (pid) home->janitor = *pid;
   return pid.has_value();
+}
+
+void NativeRuntime::Impl::release(ProcessContext& context, const Term& pid) {
+  if (dying.erase(pid) > 0 && tell_stub)
+    context.run_in(home->janitor,
+                   [this, pid](ProcessContext&) { tell_stub(pid, atom("released")); });
+
+  const auto callers = waiting.extract(pid);
+  if (callers.empty()) return;
+  for (const Term& from : callers.mapped()) context.reply(from, atom("ok"));
 }
 
 NativeRuntime::NativeRuntime(StrandPool& pool) : impl_(std::make_unique<Impl>(pool)) {}
@@ -96,10 +102,10 @@ void NativeRuntime::set_checkpoint(Checkpoint checkpoint) {
 
 void NativeRuntime::set_commit(CommitServer commit) { impl_->commit = std::move(commit); }
 
-void NativeRuntime::set_read_rows(ReadRows read, IsCandidate is_candidate) {
-  impl_->read_rows = std::move(read);
-  impl_->is_candidate = std::move(is_candidate);
-}
+void NativeRuntime::set_read_rows(ReadRows read) { impl_->read_rows = std::move(read); }
+
+void NativeRuntime::set_remote(RemoteWorkers& remote) { impl_->remote = &remote; }
+RemoteWorkers* NativeRuntime::remote() const { return impl_->remote; }
 
 void NativeRuntime::set_claim_epoch(ClaimEpoch claim) { impl_->claim_epoch = std::move(claim); }
 
@@ -114,13 +120,14 @@ bool NativeRuntime::stuck(const Term& pid) const { return impl_->dying.contains(
 std::vector<StuckChild> NativeRuntime::stuck_children() const {
   std::vector<StuckChild> children;
   for (const auto& [pid, child] : impl_->dying) children.push_back(child);
-  for (StuckChild& child : impl_->callbacks.stuck())
+  for (StuckChild& child : remote() != nullptr ? remote()->stuck() : impl_->callbacks.stuck())
     if (!stuck(child.pid)) children.push_back(std::move(child));
   return children;
 }
 
 void NativeRuntime::look_at_callbacks(ProcessContext& context) {
-  impl_->callbacks.look(context, *impl_->home);
+  if (remote() != nullptr) remote()->tick(context);
+  else impl_->callbacks.look(context, *impl_->home);
 }
 
 void NativeRuntime::set_on_fault(std::function<void(const StrandFault&)> on_fault) {
@@ -128,7 +135,9 @@ void NativeRuntime::set_on_fault(std::function<void(const StrandFault&)> on_faul
 }
 
 std::size_t NativeRuntime::running() const { return impl_->running; }
-Durations NativeRuntime::calls() const { return impl_->home->calls.read(); }
+Durations NativeRuntime::calls() const {
+  return remote() != nullptr ? remote()->calls() : impl_->home->calls.read();
+}
 
 std::optional<ServerOptions> server_options(const Term& start) {
   if (!start[0].is_atom("supervisorring_server") || start[2].size() != 3) return std::nullopt;
@@ -147,11 +156,17 @@ Term start_native(ProcessContext& context, NativeRuntime& runtime, NativeStart s
       return {};
     }
   }
-  const SpawnOptions options{start.may_run_early ? Term() : name, TrapExit::no, start.parent,
-                             start.proxy};
+  SpawnOptions options{start.may_run_early ? Term() : name, TrapExit::no, start.parent,
+                       start.proxy};
+  // The stub has the link, and passes the parent's exit on. The child has the name.
+  if (runtime.impl().tell_stub) options.link_to = Term();
+  if (runtime.remote() != nullptr) options = {Term(), TrapExit::yes, start.parent, start.proxy};
+
   if (runtime.impl().ensure_janitor(context)) {
-    auto child =
-        std::make_unique<NativeChild>(runtime.impl(), std::move(start), context.self(), then);
+    std::unique_ptr<Process> child =
+        runtime.remote() != nullptr
+            ? runtime.remote()->make_stub(std::move(start), context.self(), then)
+            : std::make_unique<NativeChild>(runtime.impl(), std::move(start), context.self(), then);
     if (auto pid = context.spawn(std::move(child), options)) return *std::move(pid);
   }
   then(context, NativeStartFailed{atom("system_limit")});

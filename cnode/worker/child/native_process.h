@@ -40,6 +40,7 @@ struct StuckChild {
   Instant since;
   Term supervisor = {}, id = {};
   std::string callback = {};
+  std::int64_t os_pid = 0;  // of the worker process that has the code of a dead child
 };
 
 // Which child an instance belongs to. The supervisor is [] for a process that has none.
@@ -48,6 +49,10 @@ struct SupervisedChild {
 };
 
 struct StrandFault;
+class RemoteWorkers;
+
+// A candidate's write is answered before it is made.
+enum class AsCandidate : bool { no, yes };
 
 // What all C++ children of a node share. It outlives the node's processes, and the pool outlives
 // it.
@@ -59,14 +64,14 @@ class NativeRuntime {
                                         StoreAnswer then)>;
   void set_checkpoint(Checkpoint);  // before the first child starts
   // The same. It saves the encoded record of a server on demand, with the edits of its side rows.
+  using Committed = std::function<void(ProcessContext&, const StoreResult&, AsCandidate)>;
   using CommitServer = std::function<void(ProcessContext&, const Term& supervisor,
-                                          const ServerWrite&, StoreAnswer then)>;
+                                          const ServerWrite&, Committed then)>;
   void set_commit(CommitServer);
-  // The same. They read the rows of such a server, and tell whether it is a handoff's candidate.
+  // The same. It reads the rows of such a server.
   using ReadRows = std::function<void(ProcessContext&, const Term& supervisor, const Term& query,
                                       StoreAnswer then)>;
-  using IsCandidate = std::function<bool(ProcessContext&, const Term& supervisor)>;
-  void set_read_rows(ReadRows, IsCandidate);
+  void set_read_rows(ReadRows);
   // The same. It claims an epoch for the child.
   using ClaimEpoch = std::function<void(ProcessContext&, const Term& supervisor, StoreAnswer then)>;
   void set_claim_epoch(ClaimEpoch);
@@ -80,6 +85,9 @@ class NativeRuntime {
   void set_on_fault(std::function<void(const StrandFault&)>);
   // The same. Servers on demand read this clock instead of the system's, on their own threads.
   void set_clock(std::function<Time()>);
+  // The same. The children run in other processes, and this node has only their stubs.
+  void set_remote(RemoteWorkers&);
+  RemoteWorkers* remote() const;  // null if they run here
 
   explicit NativeRuntime(StrandPool& pool);
   ~NativeRuntime();
@@ -120,6 +128,8 @@ struct NativeStart {
   // The candidate may run before then, to answer migrate. So it gets its local name at the commit.
   bool may_run_early = false;
   std::optional<ServerOptions> server = {};
+  // In a worker process: the spec's start, and the BEAM process that owns that process's port.
+  Term mfa = {}, port = {};
 };
 
 // The atom under which the worker is registered on its node, or [].
@@ -138,6 +148,23 @@ struct NativeStartFailed {
 };
 using NativeStartResult = std::variant<NativeStarted, NativeIgnored, NativeStartFailed>;
 using NativeStartContinuation = std::function<void(ProcessContext&, NativeStartResult)>;
+
+// What a member needs of the worker processes (supervision/port/worker_processes.h).
+class RemoteWorkers {
+ public:
+  virtual ~RemoteWorkers() = default;
+
+  // Returns true if the start needs a process that is not up, or may. `retry` then runs in the
+  // calling process when something has changed.
+  virtual bool delays_start(ProcessContext&, const Term& mfa, ProcessWork retry) = 0;
+  virtual bool knows_classes() const = 0;
+  virtual Term port_for(const Worker&) const = 0;
+  virtual std::unique_ptr<Process> make_stub(NativeStart, Term asker, NativeStartContinuation) = 0;
+  virtual bool runs(const Term& pid) const = 0;
+  virtual void tick(ProcessContext&) = 0;
+  virtual std::vector<StuckChild> stuck() const = 0;  // of the children that live
+  virtual Durations calls() const = 0;
+};
 
 // As gen_server:start_link/4. A failed or ignored start sends the parent no 'EXIT'. `then` may run
 // before this returns: {already_started, Pid} is known at once. Gives the pid of the child whose

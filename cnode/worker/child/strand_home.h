@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -19,11 +20,12 @@ namespace supervisorring {
 
 class ChildStrand;
 
-// A fatal signal in a callback. The thread that runs the strand stands still.
+// A fatal signal, or the worker process's exit(), in a callback. That thread stands still.
 struct StrandFault {
   const ChildStrand& strand;
   std::string signal;  // as SIGSEGV
   const char* callback;
+  std::span<void* const> frames;  // the innermost first
 };
 
 struct StrandHome {

@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "worker/child/child_strand.h"
+#include "worker/child/fault.h"
 #include "worker/child/user_code.h"
 
 namespace supervisorring {
@@ -24,11 +25,22 @@ std::string log_prefix(const ChildStrand& strand) {
   return text + " (" + to_text(worker.module) + ")";
 }
 
-std::vector<std::pair<LogLevel, std::string>> unlogged_lines(const ChildStrand& strand) {
+std::vector<std::pair<LogLevel, std::string>> fault_lines(const StrandFault& fault,
+                                                          const std::string& what_ends,
+                                                          const std::string& stack) {
+  const ChildStrand& strand = fault.strand;
   std::vector<std::pair<LogLevel, std::string>> lines;
-  for (const ChildAction& any : strand.turn_actions())
-    if (const auto* const line = std::get_if<child_action::Log>(&any))
-      lines.emplace_back(line->level, log_prefix(strand) + ": " + line->text);
+  // The strand of an offloaded function has ended its turn, and may begin another.
+  if (std::string_view(fault.callback) != kOffloadCallback)
+    for (const ChildAction& any : strand.turn_actions())
+      if (const auto* const line = std::get_if<child_action::Log>(&any))
+        lines.emplace_back(line->level, log_prefix(strand) + ": " + line->text);
+
+  std::string text = fault.signal + " in " + describe_callback(strand, fault.callback) + ": " +
+                     what_ends + " ends";
+  if (const auto handler = handler_of(strand)) text += ". Handler: " + *handler;
+  if (!stack.empty()) text += ". Stack: " + stack;
+  lines.emplace_back(LogLevel::error, std::move(text));
   return lines;
 }
 

@@ -1,6 +1,7 @@
 #include "worker/child/stuck_callbacks.h"
 
 #include "worker/child/child_strand.h"
+#include "worker/child/fault.h"
 #include "worker/child/strand_reports.h"
 #include "worker/threads/running_child.h"
 
@@ -13,6 +14,8 @@ void StuckCallbacks::look(ProcessContext& context, const StrandHome& home) {
     const ChildStrand& strand = *running.strand();
     const char* const callback = running.callback();
     if (&strand.home() != &home || callback == nullptr) return;
+    // An offloaded function may take any time.
+    if (std::string_view(callback) == kOffloadCallback) return;
     const auto known = before.find(strand.pid());
     if (known != before.end() && known->second.thread == &running &&
         known->second.count == running.count())

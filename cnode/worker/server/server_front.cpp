@@ -293,17 +293,16 @@ void ServerFront::advance(ProcessContext& context) {
 
 void ServerFront::begin_write(ProcessContext& context, const ServerLedger::Write& write) {
   const Term& supervisor = child_.strand_->child().supervisor;
-  const bool is_late =
-      ledger_.has_unsaved_rows() && child_.runtime_.is_candidate(context, supervisor);
-  const auto made = is_late ? UnsavedRows::Made::later : UnsavedRows::Made::yes;
   child_.runtime_.commit(
       context, supervisor, write,
-      [this, made, began = context.time().now, bytes = static_cast<std::int64_t>(write.size)](
-          ProcessContext& own, const StoreResult& result) {
+      [this, has_rows = ledger_.has_unsaved_rows(), began = context.time().now,
+       bytes = static_cast<std::int64_t>(write.size)](
+          ProcessContext& own, const StoreResult& result, AsCandidate as_candidate) {
+        const bool is_late = has_rows && as_candidate == AsCandidate::yes;
         const Duration took = own.time().now - began;
         write_time_ += (took - write_time_) / 4;
         const auto open = static_cast<std::int64_t>(ledger_.open_calls());
-        written(own, result, made);
+        written(own, result, is_late ? UnsavedRows::Made::later : UnsavedRows::Made::yes);
         if (result)
           emit(own, "save",
                {{"duration_us", in_microseconds(took)}, {"bytes", bytes}, {"open_calls", open}});
@@ -516,7 +515,11 @@ void ServerFront::report_load(ProcessContext& context) {
 
 void ServerFront::tell(ProcessContext& context, const char* tag, const Term& value) {
   const SupervisedChild& own = child_.strand_->child();
-  context.send(own.supervisor, tuple(atom(tag), own.id, value));
+  const Term message = tuple(atom(tag), own.id, value);
+  // By way of the BEAM's supervisor, the child's exit could overtake it.
+  const auto& tell_stub = child_.runtime_.tell_stub;
+  if (tell_stub) tell_stub(context.self(), tuple(atom("supervisor"), message));
+  else context.send(own.supervisor, message);
 }
 
 }  // namespace supervisorring

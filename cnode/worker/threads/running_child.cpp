@@ -42,6 +42,9 @@ RunningChild::RunningChild() {
 }
 
 RunningChild::~RunningChild() {
+  // A thread that ends in any other way has left its callback by now.
+  if (on_exit_ != nullptr && strand_ != nullptr && callback() != nullptr) on_exit_(*this);
+
   stack_t none{};
   none.ss_flags = SS_DISABLE;
   none.ss_size = kSignalStackBytes;  // macOS checks the size even here.

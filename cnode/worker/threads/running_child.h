@@ -27,6 +27,10 @@ class RunningChild {
   // Visits those of all threads that are in a callback. Their strands stay alive meanwhile.
   static void visit(const std::function<void(const RunningChild&)>&);
 
+  // It runs on a thread that calls exit() in a callback, before any static object is destroyed.
+  using OnExit = void (*)(const RunningChild&);
+  static void set_on_exit(OnExit on_exit) { on_exit_ = on_exit; }
+
   // The thread runs the strand while this lives.
   class Turn {
    public:
@@ -70,6 +74,7 @@ class RunningChild {
   }
 
   static thread_local constinit RunningChild* here_;
+  static inline OnExit on_exit_ = nullptr;
   SmallMutex mutex_;  // other threads read `strand_` under it
   const ChildStrand* strand_ = nullptr;
   std::atomic<const char*> callback_{nullptr};

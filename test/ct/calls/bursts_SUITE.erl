@@ -36,7 +36,8 @@ a_flood_is_refused_until_the_program_has_caught_up(_Config) ->
         Picture = <<0:5000000/unit:8>>,
 
         [gen_server:cast(Pid, {run, [Picture]}) || _ <- lists:seq(1, 30), Pid <- Pids],
-        eventually(fun supervisorring_program:is_overloaded/0, true, ?MS),
+        Overloaded = fun() -> ets:match(supervisorring_port_state, {{overloaded, '_'}, true}) end,
+        eventually(Overloaded, [[]], ?MS),
         ?assertExit({{mailbox_full, _}, _}, add(bystander, binary:part(Picture, 0, 10000))),
 
         ?assertEqual(2, add(bystander, none)),

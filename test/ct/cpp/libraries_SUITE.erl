@@ -17,7 +17,7 @@ all() ->
     [types_of_the_same_name_stay_apart, a_class_that_is_registered_twice_is_reported,
      cp_over_a_library_does_no_harm, reloads_lose_nothing_under_keep_all,
      reloads_lose_nothing_under_quorum, reloads_lose_nothing_with_postgres,
-     a_library_that_does_not_load_is_not_reloaded, a_store_in_memory_refuses_a_reload].
+     a_library_that_does_not_load_is_not_reloaded, reloads_lose_nothing_in_memory].
 
 %% Loading
 
@@ -48,15 +48,17 @@ cp_over_a_library_does_no_harm(_Config) ->
     Library = copy(hall(), "hall.so"),
     A = member([Library], #{}),
     #{seats := 1} = add(A, hall),
-    Program = in(A, fun ring_cluster:program_pid/0),
+    #{workers := Workers} = in(A, fun supervisorring:status/0),
 
     ok = file:write_file(Library, "half of a copy"),
     ?assertMatch(#{seats := 2}, add(A, hall)),
-    ?assertEqual(Program, in(A, fun ring_cluster:program_pid/0)).
+    ?assertMatch(#{workers := Workers}, in(A, fun supervisorring:status/0)).
 
 %% Reloading
 
 reloads_lose_nothing_under_keep_all(_Config) -> reload_under_load(["a"], #{}).
+
+reloads_lose_nothing_in_memory(_Config) -> reload_under_load(["a"], #{store => memory}).
 
 reloads_lose_nothing_under_quorum(_Config) ->
     reload_under_load(["a", "b", "c"], #{partitions => quorum, cluster_size => 3}).
@@ -96,7 +98,7 @@ reload_under_load(Names, Env) ->
         ?assertEqual(Counts, [Add(0) || Add <- InCpp ++ InErlang]),
         eventually(fun() -> Run(timed, []) end, 20, ?MS),
         ?assertEqual(noop, supervisorring_reload:workers()),
-        ?assertMatch(#{generation := 21}, supervisorring_port:program()),
+        ?assertMatch(#{generation := 1}, supervisorring_port:program()),
         ?assertEqual([], [Text || {error, Text, _} <- log_lines:events()])
     end).
 
@@ -109,19 +111,13 @@ keep_adding(Add, Count) ->
     end.
 
 a_library_that_does_not_load_is_not_reloaded(_Config) ->
-    refuses_reload(#{}, [], "cannot load workers from .*hall.so").
-
-a_store_in_memory_refuses_a_reload(_Config) ->
-    refuses_reload(#{store => memory}, [append], "memory.* would lose the saved states").
-
-refuses_reload(Env, WriteModes, Reason) ->
     Library = copy(hall(), "hall.so"),
-    A = member([Library], Env),
+    A = member([Library], #{}),
     #{seats := 1} = add(A, hall),
 
-    ok = file:write_file(Library, "no code", WriteModes),
+    ok = file:write_file(Library, "no code"),
     {error, Why} = in(A, fun supervisorring_reload:workers/0),
-    ?assert(voters_kit:has(Why, Reason), Why),
+    ?assert(voters_kit:has(Why, "cannot load workers from .*hall.so"), Why),
     ?assertMatch(#{seats := 2}, add(A, hall)).
 
 %% The nodes

@@ -37,7 +37,7 @@ the_crash_line_names_the_child(Config) ->
          {ok, _} = add(Beam, How, fine),
          %% A child whose calls are quick runs on the node's own thread.
          [ok = call(Beam, How, fine) || _ <- lists:seq(1, Calls)],
-         ?assertMatch({exit, {nodedown, _}}, call(Beam, How, {logged, How})),
+         ?assertMatch({exit, {cpp_fault, _}}, call(Beam, How, {logged, How})),
          ?assertEqual(128 + Number, ring_cluster:await_exit(Node, 5000)),
          Pattern = ["last words\n.*", Signal, " in the code of the C\\+\\+ child faulty_worker ",
                     "\\(class .*Faulty\\), in handle_call, as child ", atom_to_list(How),
@@ -96,7 +96,8 @@ a_child_beside_a_beam_is_quarantined(Config) ->
     ?assertMatch({error, {{quarantined, _}, _}}, add(Beam, first, segv)),
     _ = quarantine(Config, Beam),
     ?assertEqual(Sibling, call(Beam, sibling, pid)),
-    ?assertMatch([_, _], dropin_kit:lines(Beam, "as child bad of workers: the program ends")).
+    Lines = dropin_kit:lines(Beam, "as child bad of workers: the worker process ends"),
+    ?assertMatch([_InCall, _, _], Lines).
 
 %% The node has no quorum when its child faults, so the store acknowledges nothing.
 the_disk_tells_what_the_store_has_missed(Config) ->

@@ -77,6 +77,6 @@ perform(Orders, State) ->
 
 %% Returns what the program is told next.
 down(State) ->
-    receive {'DOWN', Monitor, process, Object, Reason} ->
-        element(1, supervisorring_orders:down(Monitor, Object, Reason, State))
+    receive {'DOWN', _, process, _, _} = Down ->
+        element(1, supervisorring_orders:outcome(Down, State))
     end.

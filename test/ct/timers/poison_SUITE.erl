@@ -40,28 +40,23 @@ a_periodic_timer_aborts_in_cpp(Config) ->
     end).
 
 a_quarantined_server_is_purged(Config) ->
+    Id = {pool, {activate, script(deadly, [])}},
     in(start(scripted_worker, Config), fun() ->
-        Id = {pool, 1},
         run(Id, [{schedule, a, 86400000, []}]),
-        ?assertExit(_, run(Id, [kill_node])),
+        quarantine(Id),
         ok = supervisorring_messages:drop_all(pool, Id),
         ?assertEqual([], list(Id)),
         ?assertMatch(#{supervisors := [#{quarantined := 1}]}, supervisorring:status())
     end).
 
 a_quarantined_server_is_released(Config) ->
+    Id = {pool, {activate, script(deadly, [])}},
     in(start(scripted_worker, Config), fun() ->
-        Id = {pool, 1},
-        Quarantine = fun() ->
-            ?assertExit(_, run(Id, [kill_node])),
-            ok = supervisorring:terminate_child(pool, Id),
-            ?assert(has_quarantine())
-        end,
         run(Id, [{add, 1}]),
-        Quarantine(),
+        quarantine(Id),
         ?assertMatch({ok, _}, supervisorring:restart_child(pool, Id)),
         ?assertEqual(2, run(Id, [{add, 1}])),
-        Quarantine(),
+        quarantine(Id),
         ok = supervisorring:delete_child(pool, Id),
         ?assertEqual(1, run(Id, [{add, 1}]))
     end).
@@ -102,6 +97,14 @@ survive_activation(Callback, Config, Post) ->
     end),
     ?assertEqual(5, filelib:file_size(Deaths)),
     Last.
+
+%% Its next two activations abort.
+quarantine({pool, {activate, Script}} = Id) ->
+    ok = file:write_file(Script, term_to_binary([kill_node])),
+    ok = supervisorring:terminate_child(pool, Id),
+    ?assertExit({{quarantined, _}, _}, run(Id, [])),
+    ?assert(has_quarantine()),
+    ok = file:write_file(Script, term_to_binary([])).
 
 has_quarantine() ->
     #{supervisors := [#{quarantined := Count}]} = supervisorring:status(),

@@ -20,7 +20,7 @@ defmodule ChildHelpTest do
     tools = :supervisorring_toolchain.new("package", project[:supervisorring])
 
     assert hd(project[:compilers]) == :supervisorring
-    assert "-g" in :supervisorring_toolchain.compile_command(tools)
+    assert "-Wall" in :supervisorring_toolchain.compile_command(tools)
     assert "-lz" in :supervisorring_toolchain.link_command(tools, [])
   end
 

@@ -7,6 +7,7 @@
 #include "program/cli/run_command.h"
 #include "program/files/data_directory.h"
 #include "program/runtime/port_program.h"
+#include "program/runtime/worker_program.h"
 
 namespace supervisorring::commands {
 
@@ -83,6 +84,15 @@ inline Action add_port(CLI::App& command) {
                    "the BEAM is hidden, so connected nodes do not join it");
 
   return [options] { return run_port(*options); };
+}
+
+inline Action add_host(CLI::App& command) {
+  const auto libraries = std::make_shared<std::vector<std::string>>();
+  const auto log_level = std::make_shared<std::string>("info");
+  command.add_option("--workers", *libraries)->take_all()->allow_extra_args(false);
+  command.add_option("--log-level", *log_level);
+
+  return [=] { return run_worker_process(*libraries, *log_level); };
 }
 
 // Like `port`, this is only for the OTP application, which cannot call flock(2).

@@ -84,6 +84,7 @@ inline constexpr auto kCommands = std::to_array<Command>({
      "--role app | psql \"$DATABASE_URL\"", add_schema},
 
     {"port", "", "run as the port program of a BEAM node (internal)", "", add_port},
+    {"host", "", "run the C++ children of a BEAM node (internal)", "", add_host},
     {"unlocked", "", "exit with 0 if no node runs in a data directory", "", add_unlocked},
 });
 

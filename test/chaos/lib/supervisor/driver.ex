@@ -73,10 +73,8 @@ defmodule Chaos.Supervisor.Driver do
   end
 
   defp reload(member) do
-    %{generation: generation} = Cluster.call(member, :supervisorring_port, :program, [])
-
     Await.within(@settle_ms, "#{member} has reloaded its workers", fn ->
-      Cluster.call(member, :supervisorring_inputs, :request, [:reload, [generation]])
+      Cluster.call(member, :supervisorring_inputs, :request, [:reload, []])
     end)
   end
 

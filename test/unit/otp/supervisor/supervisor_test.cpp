@@ -283,6 +283,19 @@ TEST_F(LocalSupervisor, AnExcusedChildRestartsOnceOutsideTheIntensity) {
   EXPECT_TRUE(end);
 }
 
+TEST_F(LocalSupervisor, ALostChildRestartsAloneAndOutsideTheIntensity) {
+  make("{one_for_all, 0, 5}");
+  start("a");
+  const Term sibling = start("b")[1];
+  for (const char* const reason :
+       {"{cpp_fault, <<>>}", "{shutdown, workers_restarted}", "{shutdown, {workers_died, <<>>}}"}) {
+    exits("a", reason);
+    EXPECT_EQ(state_of("a"), "running") << reason;
+  }
+  EXPECT_EQ(sup->find(atom("b"))->pid, sibling);
+  EXPECT_FALSE(end);
+}
+
 TEST_F(LocalSupervisor, AnAdoptedChildTakesItsReservedPlaceAndIsRestartedLikeAnyOther) {
   const std::uint64_t place = sup->reserve_place();
   start("later");

@@ -1,0 +1,153 @@
+#include "program/runtime/stack_text.h"
+
+#include <cxxabi.h>
+#include <dlfcn.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <array>
+#include <chrono>
+#include <csignal>
+#include <cstdint>
+#include <cstdlib>
+#include <map>
+#include <memory>
+#include <sstream>
+#include <vector>
+
+#include "otp/util/file_descriptor.h"
+#include "program/system/system.h"
+
+// macOS declares it in no header.
+extern char** environ;  // NOLINT(readability-redundant-declaration)
+
+namespace supervisorring {
+namespace {
+
+using StackClock = std::chrono::steady_clock;
+
+constexpr std::chrono::milliseconds kFindNamesWithin{700};
+constexpr std::size_t kLongestFunctionName = 100;  // Those of templates fill pages.
+
+struct StackFrame {
+  std::string file, offset;
+  std::string name = {};  // the function and its line, as far as they are known
+
+  std::string address() const { return file.substr(file.rfind('/') + 1) + "+" + offset; }
+};
+
+std::string demangled_symbol(const char* symbol) {
+  const std::unique_ptr<char, void (*)(void*)> name(
+      abi::__cxa_demangle(symbol, nullptr, nullptr, nullptr), std::free);
+  return std::string(name ? name.get() : symbol).substr(0, kLongestFunctionName);
+}
+
+std::vector<StackFrame> locate_frames(std::span<void* const> frames) {
+  std::vector<StackFrame> located;
+  for (void* const frame : frames) {
+    Dl_info info{};
+    if (::dladdr(frame, &info) == 0) info = {};
+
+    // All but the first are return addresses, which may belong to the next line.
+    std::ostringstream offset;
+    offset << "0x" << std::hex
+           << reinterpret_cast<std::uintptr_t>(frame) -
+                  reinterpret_cast<std::uintptr_t>(info.dli_fbase) - (located.empty() ? 0 : 1);
+    located.push_back({info.dli_fname != nullptr ? info.dli_fname : "", offset.str(),
+                       info.dli_sname != nullptr ? demangled_symbol(info.dli_sname) : ""});
+  }
+  return located;
+}
+
+// Returns what the program has printed by the deadline.
+std::string output_of(std::vector<std::string> words, StackClock::time_point deadline) {
+  std::array<int, 2> ends{};
+  if (os::private_pipe(ends) != 0) return "";
+  const FileDescriptor reader(ends[0]);
+
+  std::vector<char*> arguments;
+  arguments.reserve(words.size() + 1);
+  for (std::string& word : words) arguments.push_back(word.data());
+  arguments.push_back(nullptr);
+  posix_spawn_file_actions_t actions;
+  ::posix_spawn_file_actions_init(&actions);
+  ::posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
+  ::posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
+  pid_t child = 0;
+  const int error =
+      ::posix_spawnp(&child, arguments[0], &actions, nullptr, arguments.data(), environ);
+  ::posix_spawn_file_actions_destroy(&actions);
+  ::close(ends[1]);
+  if (error != 0) return "";
+
+  std::string output;
+  std::array<char, 4096> buffer{};
+  for (pollfd readable{reader.get(), POLLIN, 0};;) {
+    const auto left = (deadline - StackClock::now()) / std::chrono::milliseconds(1);
+    if (left <= 0 || ::poll(&readable, 1, static_cast<int>(left)) <= 0) break;
+    const ssize_t count = ::read(reader.get(), buffer.data(), buffer.size());
+    if (count <= 0) break;
+    output.append(buffer.data(), static_cast<std::size_t>(count));
+  }
+
+  ::kill(child, SIGKILL);
+  ::waitpid(child, nullptr, 0);
+  return output;
+}
+
+// addr2line prints two lines for each address: the function, and FILE:LINE. It has ?? for neither.
+void name_frames(const std::string& file, const std::vector<StackFrame*>& frames,
+                 StackClock::time_point deadline) {
+  std::vector<std::string> words{"addr2line",   "--demangle", "--functions",
+                                 "--basenames", "-e",         file};
+  for (const StackFrame* const frame : frames) words.push_back(frame->offset);
+
+  std::istringstream lines(output_of(std::move(words), deadline));
+  std::string function, line;
+  for (StackFrame* const frame : frames) {
+    if (!std::getline(lines, function) || !std::getline(lines, line)) return;
+    // Without debug information, it takes the nearest symbol however far that is.
+    if (function.starts_with('?') || (line.ends_with('?') && !frame->name.empty())) continue;
+    frame->name = function.substr(0, kLongestFunctionName);
+    if (line.find('?') == std::string::npos) frame->name += " at " + line.substr(0, line.find(' '));
+  }
+}
+
+std::string joined_frames(const std::vector<StackFrame>& frames, bool with_names) {
+  std::string text;
+  for (const StackFrame& frame : frames) {
+    if (!text.empty()) text += " <- ";
+    const bool has_name = with_names && !frame.name.empty();
+    text += has_name ? frame.name + " (" + frame.address() + ")" : frame.address();
+  }
+  return text;
+}
+
+}  // namespace
+
+std::string stack_addresses(std::span<void* const> frames) {
+  return joined_frames(locate_frames(frames), false);
+}
+
+std::string stack_text(std::span<void* const> frames) {
+  std::vector<StackFrame> located = locate_frames(frames);
+
+  // The system's debug information would use up the time.
+  std::map<std::string, std::vector<StackFrame*>> by_file;
+  for (StackFrame& frame : located)
+    if (!frame.file.empty() && frame.file.find("/libc.so") == std::string::npos &&
+        frame.file.find("/libstdc++.so") == std::string::npos)
+      by_file[frame.file].push_back(&frame);
+
+  // The innermost frames matter most.
+  const auto deadline = StackClock::now() + kFindNamesWithin;
+  for (const StackFrame& frame : located)
+    if (const auto file = by_file.extract(frame.file))
+      name_frames(file.key(), file.mapped(), deadline);
+  return joined_frames(located, true);
+}
+
+}  // namespace supervisorring

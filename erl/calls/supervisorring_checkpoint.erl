@@ -24,7 +24,7 @@
 -spec restored(Part :: term(), Default) -> Default | term().
 restored(Part, Default) ->
     case restore(Part) of
-        {Bytes, _SideRows} -> state_in(binary_to_term(Bytes), Default);
+        {Bytes, _SideRows} -> state_in(supervisorring_patterns:decode(Bytes), Default);
         [] -> Default
     end.
 

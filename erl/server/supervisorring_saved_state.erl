@@ -7,6 +7,7 @@
 -define(MAX_STATE_BYTES, (1024 * 1024 - 64)).
 %% NEW_PID_EXT and SMALL_ATOM_UTF8_EXT begin each encoded pid, and each closure contains a pid.
 -define(PID_TAGS, <<88, 119>>).
+-define(PATTERN_TAG, <<"re_pattern">>).
 
 %% All functions raise `undef' if they need the module and it is missing.
 -spec version(module()) -> pos_integer().
@@ -48,7 +49,7 @@ current(Module, Version, Saved) ->
     end.
 
 upgrade(Module, Version, Saved) ->
-    Upgraded = Module:upgrade(Version, Saved),
+    Upgraded = Module:upgrade(Version, supervisorring_patterns:recompile(Saved)),
     case {Saved, Upgraded} of
         {{ok, _}, _} -> ok;
         {_, {ok, _}} ->
@@ -83,21 +84,27 @@ may_have_pid([Part | Rest]) -> binary:match(Part, pid_tags()) =/= nomatch orelse
 %% Compiling the pattern takes longer than searching a small state.
 pid_tags() ->
     case persistent_term:get(?MODULE, none) of
-        none -> persistent_term:put(?MODULE, binary:compile_pattern(?PID_TAGS)), pid_tags();
-        Pattern -> Pattern
+        none ->
+            persistent_term:put(?MODULE, binary:compile_pattern([?PID_TAGS, ?PATTERN_TAG])),
+            pid_tags();
+        Pattern ->
+            Pattern
     end.
 
 warn_of(none, _Module) ->
     ok;
 warn_of(Found, Module) ->
     supervisorring_once:log({state, Module}, warning,
-                            "the saved state of ~tp contains ~tp. A pid is dead after a restart, "
-                            "and a fun fails after a deploy. Leave them out in dump/1, and set "
-                            "them up in activate/2.", [Module, Found]).
+                            "the saved state of ~tp contains ~tp. A pid or a result of "
+                            "re:compile is dead after a restart, and a fun fails after a deploy. "
+                            "Leave them out in dump/1, and set them up in activate/2.",
+                            [Module, Found]).
 
 transient(Pid) when is_pid(Pid) -> Pid;
 transient(Fun) when is_function(Fun) ->
     case erlang:fun_info(Fun, type) of {type, local} -> Fun; _ -> none end;
+transient(#{'__struct__' := 'Elixir.Regex'}) -> none;
+transient({re_pattern, _, _, _, Compiled} = Pattern) when is_reference(Compiled) -> Pattern;
 transient([Head | Tail]) ->
     case transient(Head) of none -> transient(Tail); Found -> Found end;
 transient(Tuple) when is_tuple(Tuple) -> transient(tuple_to_list(Tuple));

@@ -1,4 +1,5 @@
-%% Gives the Elixir structs in a term the fields that their modules have gained, with the defaults.
+%% Gives the Elixir structs in a term the fields that their modules have gained, with the defaults,
+%% and compiles its regular expressions again.
 -module(supervisorring_structs).
 
 -export([complete/1, complete_and_list/1]).
@@ -9,9 +10,15 @@ complete(Term) -> element(1, complete_and_list(Term)).
 %% Also returns the fields that were added, by the module of their struct.
 -spec complete_and_list(term()) -> {term(), [{module(), Fields :: [atom(), ...]}]}.
 complete_and_list(Term) ->
-    case survey(Term, {#{}, #{}}) of
-        {Gaps, _} when map_size(Gaps) =:= 0 -> {Term, []};
-        {Gaps, Defaults} -> {fill(Term, Defaults), maps:to_list(Gaps)}
+    {Gaps, Defaults} = survey(Term, {#{}, #{}}),
+    Usable = case Defaults of
+                 #{'Elixir.Regex' := _} -> supervisorring_patterns:recompile(Term);
+                 _ -> Term
+             end,
+
+    case map_size(Gaps) of
+        0 -> {Usable, []};
+        _ -> {fill(Usable, Defaults), maps:to_list(Gaps)}
     end.
 
 %% Each module is asked once, since the code server searches all folders for a missing one.

@@ -1,8 +1,9 @@
 %% Has the registered name of an instance whose state is being written, and holds the calls to it.
 %%
 %% Callers by name do not pass the gate. Without a stand-in, a candidate would answer them from its
-%% initial state, and migrate/3 would then overwrite their updates. The instance's own processes and
-%% migrate/3 get through, and so does every message that is not a call.
+%% initial state, and migrate/3 would then overwrite their updates. The instance's own processes get
+%% through, as do migrate/3, whoever that or the start function waits for, and every message that is
+%% not a call.
 %%
 %%   watching -> holding -> lingering
 %%
@@ -19,6 +20,8 @@
 -export([watching/1, holding_name/2, holding_for/2]).
 
 -type call() :: {'$gen_call', gen_server:from(), Request :: term()}.
+%% It has the items of process_info/2.
+-type process() :: #{pid := pid(), atom() => term()}.
 
 %% `suspend' is the tag of the open request to suspend. `early' has the callers that were in the
 %% instance's mailbox when it lost its name.
@@ -31,6 +34,8 @@
                calls = [] :: [call()]}).
 
 -define(ASK_MS, 1000).
+%% A handoff may wait for a caller through a chain of this many processes.
+-define(LONGEST_CHAIN, 5).
 -define(LINGER_MS, 1000).
 
 %% A keeper calls this before the start function of a candidate.
@@ -198,7 +203,10 @@ hold({'$gen_call', {Caller, _}, _} = Call, #hold{pid = Pid, calls = Calls} = Hol
             Hold;
         false ->
             StandIn = self(),
-            _ = spawn(fun() -> runs_migrate(Caller) andalso (StandIn ! {?ORDER, {pass, Call}}) end),
+            Light = Hold#hold{calls = [], early = []},
+            _ = spawn(fun() ->
+                serves_handoff(Caller, StandIn, Light) andalso (StandIn ! {?ORDER, {pass, Call}})
+            end),
             Hold#hold{calls = [Call | Calls]}
     end.
 
@@ -213,15 +221,71 @@ is_own(Caller, Hold) when is_pid(Caller), node(Caller) =:= node() ->
 is_own(_Caller, _Hold) ->
     false.
 
+%% Who the handoff waits for
+
+%% The old instance has the same name on its own node.
+-spec serves_handoff(Caller :: pid(), StandIn :: pid(), #hold{}) -> boolean().
+serves_handoff(Caller, StandIn, #hold{name = Name} = Hold) ->
+    case inspect([Caller]) of
+        [#{registered_name := Name}] when Name =/= [] ->
+            true;
+        [#{parent := Parent} = Process] ->
+            Parents = [Parent || is_pid(Parent)],
+            runs_migrate(Process) orelse lists:any(fun runs_migrate/1, inspect(Parents)) orelse
+                is_awaited([Process], ?LONGEST_CHAIN, held_callers(StandIn), Hold);
+        [] ->
+            false
+    end.
+
+%% A call, a task and an erpc each monitor the process that they wait for. A monitor may also be a
+%% lasting one, so it counts only while its owner waits for another process than this stand-in.
+-spec is_awaited([process()], Steps :: non_neg_integer(), Seen :: [pid()], #hold{}) -> boolean().
+is_awaited(Processes, Steps, _Seen, _Hold) when Processes =:= []; Steps =:= 0 ->
+    false;
+is_awaited(Processes, Steps, Seen, #hold{keeper = Keeper} = Hold) ->
+    Pids = lists:usort([Pid || #{monitored_by := By} <- Processes, Pid <- By, is_pid(Pid)]) -- Seen,
+    Watchers = inspect(Pids),
+    Waiting = lists:filter(fun is_waiting/1, Watchers),
+
+    lists:any(fun runs_migrate/1, Watchers) orelse
+        lists:any(fun(#{pid := Pid}) -> Pid =:= Keeper end, Waiting) orelse
+        is_awaited(Waiting, Steps - 1, Pids ++ Seen, Hold).
+
+-spec held_callers(StandIn :: pid()) -> [pid()].
+held_callers(StandIn) ->
+    [Pid || {_, By} <- [process_info(StandIn, monitored_by)], Pid <- By, is_pid(Pid)].
+
+-spec is_waiting(process()) -> boolean().
+is_waiting(#{current_function := {Module, _, _}}) ->
+    lists:member(Module, [gen, erpc, rpc, 'Elixir.Task']);
+is_waiting(_Process) ->
+    false.
+
 %% A C node has no gate, and spawns the function on the BEAM to which its child moves.
--spec runs_migrate(Caller :: pid()) -> boolean().
-runs_migrate(Caller) ->
-    Question = [Caller, [initial_call, parent]],
-    case supervisorring_remote:multicall([node(Caller)], erlang, process_info, Question, ?ASK_MS) of
-        [{ok, [{initial_call, {supervisorring_transfer, runner, _}}, _]}] -> true;
-        [{ok, [_, {parent, Parent}]}] when is_pid(Parent), node(Caller) =:= node() ->
-            supervisorring_routing:has_gate(node(Parent)) =:= false;
-        _ -> false
+-spec runs_migrate(process()) -> boolean().
+runs_migrate(#{initial_call := {supervisorring_transfer, runner, _}}) ->
+    true;
+runs_migrate(#{pid := Pid, parent := Parent}) when is_pid(Parent), node(Pid) =:= node() ->
+    supervisorring_routing:has_gate(node(Parent)) =:= false;
+runs_migrate(_Process) ->
+    false.
+
+%% Leaves out the processes that have exited or whose node does not tell.
+-spec inspect([pid()]) -> [process()].
+inspect(Pids) ->
+    ByNode = maps:groups_from_list(fun erlang:node/1, Pids),
+    lists:append([inspect(Node, There) || {Node, There} <- maps:to_list(ByNode)]).
+
+-spec inspect(node(), [pid()]) -> [process()].
+inspect(Node, Pids) ->
+    Items = [initial_call, parent, registered_name, current_function, monitored_by],
+    Question = [fun erlang:process_info/2, Pids, [Items || _ <- Pids]],
+    case supervisorring_remote:multicall([Node], lists, zipwith, Question, ?ASK_MS) of
+        [{ok, Infos}] ->
+            [maps:from_list([{pid, Pid} | Info])
+             || {Pid, [_ | _] = Info} <- lists:zip(Pids, Infos)];
+        _ ->
+            []
     end.
 
 %% Lingering

@@ -28,6 +28,14 @@ void swap_names(Voters& voters, const Term& one, const Term& other) {
     voters.replicas.emplace(swapped(name), replica);
 }
 
+// Two of three voters can write, but not two of four.
+bool can_write(const NodeSet& voters, const Intentions& now) {
+  const auto writes = [&](const Term& node) {
+    return now.members.contains(node) && !now.failing.contains(node);
+  };
+  return 2 * std::ranges::count_if(voters, writes) > std::ssize(voters);
+}
+
 // Returns the voter that is to go next, or [].
 Term next_to_go(const Voters& voters, const Intentions& now, const NodeSet& removed) {
   const NodeSet& all = voters.current;
@@ -44,12 +52,15 @@ Term next_to_go(const Voters& voters, const Intentions& now, const NodeSet& remo
   };
   const auto retires = [&](const Term& node) { return now.retiring.contains(node); };
   const auto stops = [&](const Term& node) { return now.stopping.contains(node); };
+  const auto fails = [&](const Term& node) { return now.failing.contains(node); };
 
   if (all.size() == 1) return {};
   if (count(is_removed) > 0) return first(is_removed);
   const bool has_surplus = all.size() - count(retires) > voters.least();
   if (has_surplus && count(is_absent) > 0) return first(is_absent);
   if (count(retires) > 0) return first(retires);
+  // If the others could write without this, the next change would give it its vote back.
+  if (has_surplus && count(fails) > 0 && !can_write(all, now)) return first(fails);
   // When the whole cluster stops, all keep their votes, so that any majority can start it again.
   return has_surplus && 2 * (all.size() - count(stops)) > voters.least() ? first(stops) : Term();
 }
@@ -83,14 +94,6 @@ std::vector<Term> wanted_changes(const Voters& voters, const Staying& staying, c
   if (voting.size() > votes) changes.push_back(voting.back());
   std::erase(changes, Term());
   return changes;
-}
-
-// Two of three voters can write, but not two of four.
-bool can_write(const NodeSet& voters, const Intentions& now) {
-  const auto writes = [&](const Term& node) {
-    return now.members.contains(node) && !now.failing.contains(node);
-  };
-  return 2 * std::ranges::count_if(voters, writes) > std::ssize(voters);
 }
 
 // The tie-break stays where it is, so that a visitor cannot take the quorum with it. It moves only

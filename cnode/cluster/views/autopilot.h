@@ -5,7 +5,8 @@
 //   - A replica has at most one vote, however many members bring a copy of it.
 //   - A new voter gets the tie-break only if it is the only BEAM member that stays.
 //   - Only an operator takes the voters below Voters::least().
-//   - A member whose disk fails gets no vote if a majority would then depend on such disks.
+//   - A member whose disk fails gets no vote if a majority would then depend on such disks. It
+//     loses its vote for the same reason, if the other voters are enough and a quorum without it.
 //   - A C node gets a vote only while the BEAM members that stay remain a quorum without all C
 //     nodes, unless they are too few for that (electorate.h).
 //

@@ -1,4 +1,6 @@
 // How the voters follow deploys, renames and copied directories, and who may found a cluster.
+#include "cluster/views/autopilot.h"
+
 #include "cluster/views/departures.h"
 #include "view_members.h"
 
@@ -34,6 +36,25 @@ TEST_F(Autopilot, AVoterThatStopsKeepsItsVoteUntilThereIsASuccessor) {
   add("d");
   form("abcd");
   EXPECT_EQ(voters_at('b'), "bcd");
+}
+
+// The full disk of a C node stopped the saves of the only BEAM.
+TEST(AutopilotRules, AVoterThatIsNotNeededLosesItsVoteIfItsDiskStopsTheSaves) {
+  const auto after_failure = [](const char* names, std::size_t cluster_size, const char* failing) {
+    Voters voters{.current = set_of(names)};
+    voters.cluster_size = cluster_size;
+    const Intentions now{set_of(names), {}, {}, set_of(names), cluster_size, set_of(failing)};
+    const auto joint = next_change(voters, now, {});
+    if (!joint) return letters_of(voters.current);
+
+    voters.current = joint->current;
+    EXPECT_FALSE(next_change(voters, now, {})) << "the vote comes back at once";
+    return letters_of(voters.current);
+  };
+  EXPECT_EQ(after_failure("ab", 1, "b"), "a");
+  EXPECT_EQ(after_failure("abcd", 3, "cd"), "abd");
+  EXPECT_EQ(after_failure("abcd", 3, "d"), "abcd");
+  EXPECT_EQ(after_failure("ab", 2, "b"), "ab");
 }
 
 TEST_F(Autopilot, AllOldVotersMayStopAtOnce) {

@@ -192,10 +192,10 @@ started(What) -> {error, What}.
 loop(Pid, Parent) ->
     receive
         {'EXIT', Pid, Reason} ->
-            exited(Pid, Reason),
+            exited(Pid, Reason, Parent),
             linger(Parent);
         {'DOWN', _Monitor, process, Pid, Reason} ->
-            exited(Pid, Reason),
+            exited(Pid, Reason, Parent),
             linger(Parent);
         {?ORDER, {exit_child, Generation, Pid, Reason}} ->
             obey(Pid, Generation, Reason),
@@ -205,6 +205,9 @@ loop(Pid, Parent) ->
             linger(Parent);
         {?ORDER, {confirm_stop, Alias}} ->
             confirm_exit(Pid, Parent, Alias);
+        {?ORDER, bystander} ->
+            supervisorring_bystanders:note_warning(),
+            loop(Pid, Parent);
         {?ORDER, discard} ->
             _ = erlang:monitor(process, Pid),
             exit(Pid, kill),
@@ -222,7 +225,7 @@ confirm_exit(Pid, Parent, Alias) ->
     Patience = case lists:member(Pid, Links) of true -> infinity; false -> 0 end,
     receive
         {'EXIT', Pid, Reason} ->
-            exited(Pid, Reason),
+            exited(Pid, Reason, Parent),
             Alias ! {Alias, stopped},
             linger(Parent)
     after Patience ->
@@ -249,16 +252,29 @@ obey(Pid, Generation, Reason) ->
             _ = erlang:monitor(process, Pid),
             case Reason of
                 kill -> supervisorring_casts:kill(Pid);
-                _ -> exit(Pid, Reason)
+                _ -> warn_if_handed_off(Pid), exit(Pid, Reason)
             end;
         _ ->
             ok
     end.
 
-exited(Pid, Reason) ->
+warn_if_handed_off(Pid) ->
+    IsHandedOff = case supervisorring_children:by_pid(Pid) of
+                      #child{key = {_, _, {retired, _}}} -> true;
+                      #child{key = {Sup, Id}} ->
+                          supervisorring_routing:handoff_phase(Sup, Id) =:= stopping;
+                      _ -> false
+                  end,
+    case IsHandedOff of
+        true -> supervisorring_bystanders:warn(Pid);
+        false -> ok
+    end.
+
+exited(Pid, Reason, Parent) ->
     case supervisorring_children:by_pid(Pid) of
-        #child{key = Key} ->
-            supervisorring_children:exited(Key, Reason),
+        #child{key = Key, spec = Spec} ->
+            Reported = supervisorring_bystanders:exit_reason(Reason, Spec, Parent),
+            supervisorring_children:exited(Key, Reported),
             supervisorring_inputs:child_exited(Key, Pid);
         undefined ->
             ok
@@ -268,6 +284,7 @@ exited(Pid, Reason) ->
 stop_child(Key, Pid, Spec) ->
     Monitor = erlang:monitor(process, Pid),
     Shutdown = shutdown(Spec),
+    warn_if_handed_off(Pid),
     exit(Pid, case Shutdown of brutal_kill -> kill; _ -> shutdown end),
     Reason = receive
                  {'DOWN', Monitor, process, Pid, Ended} -> Ended

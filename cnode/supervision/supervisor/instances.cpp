@@ -54,6 +54,18 @@ Callback callback_that_ran(Callback called, const Term& result) {
   return result[1].is_atom("migrate") ? Callback::migrate : Callback::none;
 }
 
+bool is_normal_exit(const Term& reason) {
+  return reason.is_atom("normal") || reason.is_atom("shutdown") || reason.is_tagged("shutdown", 2);
+}
+
+// The old instance still has what the new one needs.
+std::string with_remedy(const std::string& start_error) {
+  const auto has = [&](const char* text) { return start_error.find(text) != std::string::npos; };
+  if (!has("already_started") && !has("already_registered") && !has("eaddrinuse"))
+    return start_error;
+  return start_error + "; if its old instance has that name or port, set handoff: :stop_first";
+}
+
 }  // namespace
 
 void Instances::execute(ProcessContext& context, const handoff::Command& command) {
@@ -118,6 +130,7 @@ void Instances::when_paused(ProcessContext& context, const Term& pid, ProcessWor
 void Instances::run(ProcessContext& context, const Ticket& ticket,
                     const handoff::Transfer& transfer) {
   const auto &from = transfer.from, &to = transfer.to;
+  if (sup_.local->is_handing_off(from.pid)) transferred_.insert(from.pid);
   if (transfer.from_shadow && to.native) {
     const Result<Term> state = store_.diverged_state(key_of(ticket));
     if (!state) return fail(context, ticket, state.error());
@@ -288,6 +301,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
   if (resume.pid.is_pid()) {
     sup_.local->set_handing_off(resume.pid, false);
     paused_.erase(resume.pid);
+    transferred_.erase(resume.pid);
     if (native) resume_native(context, native_, resume.pid);
   }
   instruct(ticket, atom("resume"));
@@ -296,6 +310,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
 void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff::Retire& retire) {
   const Term& pid = retire.instance.pid;
   halted_.erase(ticket.id);
+  transferred_.erase(pid);
   if (sup_.local->id_of(pid)) sup_.local->moved_away(ticket.id, context.time().now);
   if (!sup_.local->find(ticket.id)) store_.end(key_of(ticket), Role::holder);
   const Term verb = tuple(atom("retire"), pid, retire.successor, Term::boolean(retire.by_pid));
@@ -487,7 +502,7 @@ bool Instances::started(ProcessContext& context, StartToken token, const Result<
   const Candidate& fresh = candidates_.at(starting->second);
   const Ticket ticket = fresh.ticket;
   if (!pid) {
-    fail(context, ticket, "could not be started there: " + pid.error());
+    fail(context, ticket, "could not be started there: " + with_remedy(pid.error()));
     return true;
   }
   begun(token, *pid);
@@ -572,10 +587,44 @@ CallContinuation Instances::awaiting_release(const Ticket& ticket, const Process
   };
 }
 
+// A keeper reports {'$not_final', stop | link, Reason} if it knows that the exit was not the
+// child's choice (erl/supervisor/supervisorring_bystanders.erl).
+bool Instances::spare(ProcessContext& context, const Term& pid, const Term& reported) {
+  const bool is_marked = reported.is_tagged("$not_final", 3);
+  const Term& reason = is_marked ? reported[2] : reported;
+  const bool is_transferred = transferred_.erase(pid) > 0;
+  const auto id = is_normal_exit(reason) ? sup_.local->id_of(pid) : std::nullopt;
+  const auto view = id ? sup_.local->find(*id) : std::nullopt;
+  const bool runs = view && view->state == Supervisor::ChildState::running &&
+                    !view->spec.is_on_demand() && !sup_.local->stopping();
+  const bool is_transient = runs && view->spec.restart == RestartType::transient;
+
+  const bool member_stops =
+      (is_marked && reported[1].is_atom("stop")) || peers_.ring.leaving() || peers_.ring.minority();
+  // A C++ instance that has been handed off exits with {shutdown, {moved, New}}.
+  const bool by_link =
+      is_marked || (reason.is_tuple(2) && reason[1].is_tagged("moved", 2) && reason[1][1].is_pid());
+  if ((runs && is_transferred && view->spec.restart != RestartType::permanent) ||
+      (is_transient && member_stops)) {
+    // Its next owner starts it. A restart here would miss whatever has stopped already.
+    sup_.local->moved_away(*id, context.time().now);
+    if (!is_transferred) local_.forget_holding(*id);
+  } else if (is_transient && by_link) {
+    sup_.local->set_excused(*id, true);
+    sup_.local->exited(pid, tuple(atom("linked_process_ended"), reason), context.time().now);
+  } else if (is_marked) {
+    local_.exited(context, pid, reason);
+  } else {
+    return false;
+  }
+  return true;
+}
+
 bool Instances::exited(ProcessContext& context, const Term& pid, const Term& reason) {
+  if (spare(context, pid, reason)) return true;
+
   const auto stopped = terminating_.extract(pid);
-  if (!stopped.empty() && !reason.is_atom("shutdown") && !reason.is_atom("normal") &&
-      !reason.is_tagged("shutdown", 2))
+  if (!stopped.empty() && !is_normal_exit(reason))
     dropped_.report(context, *settings_.host, stopped.mapped(),
                     "it was stopped for a handoff, and did not terminate in order: " +
                         redacted_text(reason, 200));

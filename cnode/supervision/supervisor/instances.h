@@ -1,9 +1,12 @@
 // Instances: executes the commands of a handoff (placement/handoff/protocol.h) for one local
 // supervisor.
 //
-// It decides nothing. A C++ child is commanded here, and a BEAM child through the ChildHost. It
-// also keeps the candidates, which are outside the supervisor's table until they are adopted. It
-// runs in the local supervisor's process, and reports to the child manager.
+// A C++ child is commanded here, and a BEAM child through the ChildHost. It also keeps the
+// candidates, which are outside the supervisor's table until they are adopted. It runs in the local
+// supervisor's process, and reports to the child manager.
+//
+// It decides only one thing: an exit that a handoff or the stop of this member has caused is not
+// final, so it deletes neither the child nor its checkpoints.
 #pragma once
 
 #include <memory>
@@ -43,8 +46,9 @@ class Instances {
   // The BEAM has executed a verb. `ticket` is the term that it was given.
   void host_done(ProcessContext&, const Term& ticket, const Term& result);
 
-  // These return false if it is not about a candidate.
+  // Returns false if it is not about a candidate.
   bool started(ProcessContext&, StartToken, const Result<Term>& pid);
+  // Returns false unless it is a candidate, or a child whose exit must not count as its end.
   bool exited(ProcessContext&, const Term& pid, const Term& reason);
   // The init of a C++ candidate has begun in that process.
   void begun(StartToken, const Term& pid);
@@ -114,6 +118,8 @@ class Instances {
   Candidate* candidate(const Ticket&);
   void forget_candidate(const Term& id);
 
+  bool spare(ProcessContext&, const Term& pid, const Term& reason);
+
   bool is_native(const Term& id) const;
   void instruct(const Ticket&, const Term& verb);
   void report(ProcessContext&, const Ticket&, handoff::Done);
@@ -136,7 +142,8 @@ class Instances {
   std::unordered_map<Term, Term> halted_;  // C++ instances that were stopped first, by child id
   // The BEAM instances that are stopped first, by pid, unless they are killed on purpose.
   std::unordered_map<Term, ChildKey> terminating_;
-  std::unordered_set<Term> paused_;  // the pids of the C++ instances that hold their messages
+  std::unordered_set<Term> paused_;       // the pids of the C++ instances that hold their messages
+  std::unordered_set<Term> transferred_;  // the pids of the paused instances whose state is read
   std::unordered_map<Term, bool> has_migrate_;  // by {SupervisorModule, ChildModules}
   std::size_t passing_on_ = 0;
 };

@@ -1,0 +1,126 @@
+%% Finds out whether a transient child has exited by its own choice. Only then is it deleted.
+%%
+%% An exit signal `shutdown' from a linked process looks like the child's own stop. So the keeper
+%% marks the reason as {'$not_final', Cause, Reason}, and the port program keeps the child:
+%%
+%%   stop   the node stops, or a supervisor above the child's own
+%%   link   a process that it is linked to has been handed off, or a supervisor above it restarts
+%%          its children
+%%
+%% The links of a C++ child are not followed.
+-module(supervisorring_bystanders).
+
+-include("../supervisorring.hrl").
+
+-export([warn/1, follow_links/2, note_warning/0, exit_reason/3]).
+
+%% Within this time, the instance has terminated and its exit signal has spread.
+-define(WARNING_MS, 30000).
+-define(ASK_MS, 1000).
+
+-type seen() :: #{pid() => []}.
+
+%% Tells the keepers of all children that the instance's exit may reach. It returns when they know.
+-spec warn(Instance :: pid()) -> ok.
+warn(Instance) ->
+    _ = follow_links(links(Instance), #{Instance => []}),
+    ok.
+
+%% Another BEAM member calls this for the pids of this node.
+-spec follow_links([pid()], seen()) -> seen().
+follow_links(Pids, Seen) ->
+    {Local, Remote} = lists:partition(fun(Pid) -> node(Pid) =:= node() end,
+                                      [Pid || Pid <- Pids, not is_map_key(Pid, Seen)]),
+    ByNode = maps:groups_from_list(fun erlang:node/1, Remote),
+    maps:fold(fun follow_on/3, lists:foldl(fun visit/2, Seen, Local), ByNode).
+
+-spec visit(pid(), seen()) -> seen().
+visit(Pid, Seen) when is_map_key(Pid, Seen) ->
+    Seen;
+visit(Pid, Seen) ->
+    PassesOn = case supervisorring_children:by_pid(Pid) of
+                   #child{kind = keeper, keeper = Keeper} when is_pid(Keeper) ->
+                       Keeper ! {?ORDER, bystander},
+                       true;
+                   _ ->
+                       process_info(Pid, trap_exit) =:= {trap_exit, false}
+               end,
+    case PassesOn of
+        true -> follow_links(links(Pid), Seen#{Pid => []});
+        false -> Seen#{Pid => []}
+    end.
+
+%% Release 0.8 lacks the function.
+-spec follow_on(node(), [pid()], seen()) -> seen().
+follow_on(Node, Pids, Seen) ->
+    Args = [Pids, Seen],
+    case supervisorring_routing:has_gate(Node) =:= true andalso
+             supervisorring_remote:multicall([Node], ?MODULE, follow_links, Args, ?ASK_MS) of
+        [{ok, #{} = More}] -> More;
+        _ -> maps:merge(Seen, maps:from_keys(Pids, []))
+    end.
+
+-spec links(pid()) -> [pid()].
+links(Pid) when node(Pid) =:= node() ->
+    [Link || {links, Links} <- [process_info(Pid, links)], Link <- Links, is_pid(Link)];
+links(_Remote) ->
+    [].
+
+%% Runs in a keeper that has been warned.
+-spec note_warning() -> ok.
+note_warning() ->
+    put(?MODULE, supervisorring_deadline:from_timeout(?WARNING_MS)),
+    ok.
+
+%% Runs in the child's keeper, and returns the reason to report.
+-spec exit_reason(Reason :: term(), supervisorring:child_spec(), Supervisor :: pid()) -> term().
+exit_reason(Reason, Spec, Supervisor) ->
+    case is_normal(Reason) andalso is_transient(Spec) andalso cause(Reason, Supervisor) of
+        false -> Reason;
+        Cause -> {'$not_final', Cause, Reason}
+    end.
+
+is_normal({shutdown, _}) -> true;
+is_normal(Reason) -> Reason =:= normal orelse Reason =:= shutdown.
+
+%% The exit of a server on demand deletes nothing.
+is_transient(#{start := {supervisorring_server, _, _}}) -> false;
+is_transient({_, {supervisorring_server, _, _}, _, _, _, _}) -> false;
+is_transient(#{restart := Restart}) -> Restart =:= transient;
+is_transient({_Id, _Start, Restart, _Shutdown, _Type, _Modules}) -> Restart =:= transient;
+is_transient(_Spec) -> false.
+
+-spec cause(Reason :: term(), Supervisor :: pid()) -> stop | link | false.
+cause(Reason, Supervisor) ->
+    Above = functions_above(Supervisor),
+    Stops = lists:member({gen_server, try_terminate}, Above) orelse
+        element(1, init:get_status()) =:= stopping,
+    IsHit = Reason =:= shutdown orelse Reason =:= {shutdown, passivated},
+
+    if
+        Stops -> stop;
+        not IsHit -> false;
+        true ->
+            case is_warned() orelse lists:member({supervisor, terminate_children}, Above) of
+                true -> link;
+                false -> false
+            end
+    end.
+
+is_warned() ->
+    case get(?MODULE) of
+        undefined -> false;
+        Deadline -> supervisorring_deadline:left(Deadline) > 0
+    end.
+
+%% A supervisor that terminates its children answers no request, so only its stack tells. It cannot
+%% finish before this keeper has.
+-spec functions_above(pid()) -> [{module(), Function :: atom()}].
+functions_above(Pid) ->
+    case process_info(Pid, parent) of
+        {parent, Parent} when is_pid(Parent), node(Parent) =:= node() ->
+            [{Module, Function} || {_, Stack} <- [process_info(Parent, current_stacktrace)],
+                                   {Module, Function, _, _} <- Stack] ++ functions_above(Parent);
+        _ ->
+            []
+    end.

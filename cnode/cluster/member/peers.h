@@ -28,6 +28,7 @@ struct PeerInfo {
   bool is_outdated = false;
   bool is_heard = false;  // A message has come since LinkWatch last looked.
   std::optional<PartitionPolicy> partitions_setting = {};
+  bool takes_pieces = false;  // of a handoff's state, which release 0.8 does not
 
   // REQUIRES: `hello` is set.
   PartitionPolicy policy() const {

@@ -121,7 +121,7 @@ class GenServer {
   // messages. On the new owner load_state() follows init() and comes before the first message.
   // What arrives meanwhile waits for the new copy. Timers, monitors, links and requests that are
   // under way do not move. nullopt: moves without state, and load_state() is not called. A worker
-  // whose state has more than 63 MiB stays where it is.
+  // whose state has more than 1 GiB stays where it is.
   virtual std::optional<Term> save_state() { return std::nullopt; }
   virtual void load_state(const Term& state) { (void)state; }
   // The worker ran twice: after a partition, or when this member had been taken for gone. This

@@ -36,6 +36,11 @@ struct StepWriter {
   }
   Term operator()(const Open&) const { return atom("open"); }
   Term operator()(const Abort&) const { return atom("abort"); }
+  Term operator()(const Piece& piece) const {
+    return tuple(atom("piece"), Term::unsigned_integer(piece.offset),
+                 Term::unsigned_integer(piece.total), piece.bytes);
+  }
+  Term operator()(const NextPiece&) const { return atom("next_piece"); }
   Term operator()(const Vacant&) const { return atom("vacant"); }
   Term operator()(const Started& step) const {
     const Instance& it = step.candidate;
@@ -54,8 +59,18 @@ struct StepWriter {
 };
 
 Commit read_commit(const Term& step) {
-  if (!step[2].is_nil() && !step[2].is_tuple(1)) throw BadTerm("expected a step of a handoff");
+  if (!step[2].is_nil() && !step[2].is_tuple(1) && !step[2].is_atom(kInPieces))
+    throw BadTerm("expected a step of a handoff");
   return {step[1], step[2], step[3], step[4], read_history(step[5]), step[6].is_atom("true")};
+}
+
+Piece read_piece(const Term& step) {
+  const auto offset = static_cast<std::size_t>(step[1].to_int64());
+  const auto total = static_cast<std::size_t>(step[2].to_int64());
+  if (!step[3].is_binary() || total > kLargestStateInPieces || offset > total ||
+      step[3].bytes().size() > total - offset)
+    throw BadTerm("expected a piece of a state");
+  return {offset, total, step[3]};
 }
 
 Step read_step(const Term& step) {
@@ -66,6 +81,8 @@ Step read_step(const Term& step) {
   if (step.is_tagged("commit", 7)) return read_commit(step);
   if (step.is_atom("open")) return Open{};
   if (step.is_atom("abort")) return Abort{};
+  if (step.is_tagged("piece", 4)) return read_piece(step);
+  if (step.is_atom("next_piece")) return NextPiece{};
   if (step.is_atom("vacant")) return Vacant{};
   if (step.is_tagged("started", 4)) return Started{read_instance(step)};
   if (step.is_tagged("held", 4)) return Started{read_instance(step), true};

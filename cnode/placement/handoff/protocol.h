@@ -26,6 +26,13 @@ namespace handoff {
 // timeout of a call, and a third of the default time for a graceful stop.
 inline constexpr Duration kLongestReplyWait = std::chrono::seconds(10);
 
+// A state that does not fit a message of any release is sent in pieces, ahead of the commit. The
+// largest is what worker/child/child_runner.h allows, with a server's saved replies.
+inline constexpr std::size_t kLargestWholeState = 63U << 20;
+inline constexpr std::size_t kPieceBytes = 4U << 20;
+inline constexpr std::size_t kLargestStateInPieces = (1U << 30) + (128U << 20);
+inline constexpr const char* kInPieces = "pieces";
+
 // One attempt. Its source counts from a random number, so no two programs use the same one.
 enum class Number : std::int64_t {};
 
@@ -56,7 +63,7 @@ struct Offer {
 };
 struct Commit {
   Term candidate;   // its pid, or [] in a merge
-  Term state;       // {State} from save_state(), or []
+  Term state;       // {State} from save_state(), [], or kInPieces
   Term lineage;     // the saved states that the transferred state includes
                     // (storage/interface/saved_states.h)
   Term claim = {};  // as SavedStates::offer_claim() gives it
@@ -66,6 +73,11 @@ struct Commit {
 };
 struct Open {};
 struct Abort {};
+// A part of the external form of {State}. The next one follows when the target has answered.
+struct Piece {
+  std::size_t offset, total;
+  Term bytes;
+};
 
 // From the target.
 // It also answers the repeat of an offer whose candidate is still starting.
@@ -90,8 +102,10 @@ struct Refused {
 struct Taken {
   bool merged = true;  // false: the C++ child that stays has no conflict()
 };
+struct NextPiece {};
 
-using Step = std::variant<Offer, Commit, Open, Abort, Vacant, Started, Running, Refused, Taken>;
+using Step = std::variant<Offer, Commit, Open, Abort, Piece, Vacant, Started, Running, Refused,
+                          Taken, NextPiece>;
 
 struct Message {
   Term id;

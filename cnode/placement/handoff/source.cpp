@@ -240,11 +240,12 @@ void Source::await_commit(Handoff& handoff, Instant now) {
   handoff.phase = Phase::ready;
   handoff.deadline.reset();
   ready_.push_back(handoff.plan.id);
-  commit_ready();
+  commit_ready(now);
 }
 
-void Source::commit_ready() {
-  std::erase_if(ready_, [this](const Term& id) {
+void Source::commit_ready(Instant now) {
+  std::vector<Term> too_large;
+  std::erase_if(ready_, [&](const Term& id) {
     const auto found = handoffs_.find(id);
     if (found == handoffs_.end() || found->second.phase != Phase::ready) return true;
     Handoff& handoff = found->second;
@@ -254,25 +255,59 @@ void Source::commit_ready() {
     // Measuring a state takes as long as encoding it, so the window paces that too.
     handoff.bytes = state_bytes(handoff.state);
     in_flight += handoff.bytes;
-    handoff.phase = Phase::committing;
-    // A stopped child that is restarted here competes with the first target for the same claim.
-    if (handoff.claim.is_nil()) handoff.claim = saved_->offer_claim(id);
-    if (plan.target != self_ && plan.peer == Peer::current && !plan.instance.native) {
-      const Term record = tuple(integer(static_cast<std::int64_t>(handoff.number)), plan.target,
-                                plan.spec, plan.instance.pid, handoff.there->pid,
-                                Term::boolean(plan.purpose == Purpose::merge), handoff.claim);
-      effects_.emplace_back(Record{id, record});
+    handoff.sent = 0;
+
+    // A legacy member is sent no state.
+    if (handoff.bytes <= kLargestWholeState || plan.target == self_ || plan.peer == Peer::legacy) {
+      commit(handoff);
+    } else if (takes_pieces_(plan.target)) {
+      handoff.encoded = external_form(handoff.state);
+      send_piece(handoff, now);
+    } else {
+      handoff.phase = Phase::sending;
+      too_large.push_back(id);
     }
-    send_commit(handoff);
     return true;
   });
+  for (const Term& id : too_large)
+    fail(handoffs_.at(id), "the release there takes no state of more than 63 MiB", false, now);
+}
+
+// After the last piece, it commits.
+void Source::send_piece(Handoff& handoff, Instant now) {
+  if (handoff.sent == handoff.encoded.size()) {
+    Bytes().swap(handoff.encoded);
+    return commit(handoff);
+  }
+
+  const BytesView piece = BytesView(handoff.encoded).substr(handoff.sent, kPieceBytes);
+  send(handoff, Piece{handoff.sent, handoff.encoded.size(), Term::binary(piece)});
+  handoff.sent += piece.size();
+  handoff.phase = Phase::sending;
+  handoff.deadline = now + kMoveStepTimeout;
+}
+
+void Source::commit(Handoff& handoff) {
+  const Plan& plan = handoff.plan;
+  handoff.phase = Phase::committing;
+  handoff.deadline.reset();
+  // A stopped child that is restarted here competes with the first target for the same claim.
+  if (handoff.claim.is_nil()) handoff.claim = saved_->offer_claim(plan.id);
+  if (plan.target != self_ && plan.peer == Peer::current && !plan.instance.native) {
+    const Term record = tuple(integer(static_cast<std::int64_t>(handoff.number)), plan.target,
+                              plan.spec, plan.instance.pid, handoff.there->pid,
+                              Term::boolean(plan.purpose == Purpose::merge), handoff.claim);
+    effects_.emplace_back(Record{plan.id, record});
+  }
+  send_commit(handoff);
 }
 
 void Source::send_commit(const Handoff& handoff) {
   const Plan& plan = handoff.plan;
   const bool merges = plan.purpose == Purpose::merge;
   const bool carried = handoff.callback != Callback::none || !handoff.state.is_nil();
-  send(handoff, Commit{merges ? Term() : handoff.there->pid, handoff.state,
+  send(handoff, Commit{merges ? Term() : handoff.there->pid,
+                       handoff.sent > 0 ? atom(kInPieces) : handoff.state,
                        merges || carried ? saved_->lineage(plan.id) : Term(), handoff.claim,
                        handoff.history, handoff.outranks});
 }
@@ -320,13 +355,15 @@ void Source::received(const Term& node, const Message& message, Instant now) {
     handle_running(handoff, *running, now);
   } else if (const auto* started = std::get_if<Started>(&step); started && waits) {
     handle_started(handoff, *started, now);
+  } else if (std::holds_alternative<NextPiece>(step) && handoff.phase == Phase::sending) {
+    send_piece(handoff, now);
   } else if (std::holds_alternative<Vacant>(step) && handoff.phase == Phase::asking) {
     advance(handoff, now);
   } else if (std::holds_alternative<Vacant>(step) && handoff.phase == Phase::offered) {
     handoff.deadline = now + kMoveStepTimeout + migrate_timeout_;
     handoff.has_repeated_offer = false;
   }
-  if (!ready_.empty()) commit_ready();
+  if (!ready_.empty()) commit_ready(now);
 }
 
 void Source::handle_started(Handoff& handoff, const Started& started, Instant now) {
@@ -456,7 +493,8 @@ void Source::done(const Ticket& ticket, const Done& done, Instant now) {
 
 void Source::fail(Handoff& handoff, std::string why, bool transient, Instant now) {
   Plan& plan = handoff.plan;
-  if (handoff.phase == Phase::committing) leave_commit(handoff);
+  if (handoff.phase == Phase::sending || handoff.phase == Phase::committing) leave_commit(handoff);
+  Bytes().swap(handoff.encoded);
   if (handoff.phase == Phase::stopping) effects_.emplace_back(Record{plan.id, std::nullopt});
   send(handoff, Abort{});
   const bool restarts_here = handoff.stopped && (plan.target != self_ || plan.former_spec);
@@ -567,6 +605,8 @@ void Source::timeout(Instant now) {
     if (handoff.phase == Phase::stranded) offer_anew(handoff, now);
     else fail(handoff, "no answer in time", false, now);
   }
+  // A handoff that has failed while it was sending has made room.
+  if (!ready_.empty()) commit_ready(now);
 }
 
 void Source::take_over(const Term& id, const Term& record, Instant now) {
@@ -625,6 +665,7 @@ std::string Source::doing(const Term& id) const {
                                             "waiting to start again on ",
                                             "being handed to ",
                                             "waiting to send its state to ",
+                                            "sending its state in pieces to ",
                                             "its state is on the way to ",
                                             "forwarding to ",
                                             "being passivated for "};

@@ -24,6 +24,8 @@
 // requests. It serves in the phase `awaiting_replies`, and is paused again when it owes none or its
 // time is over.
 //
+// A large state is sent in pieces between `ready` and `committing`, in the phase `sending`.
+//
 // Only so many children are paused at once. The others wait in the phase `queued`, which comes
 // before `pausing`, and go on serving requests.
 //
@@ -42,6 +44,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <ranges>
 #include <string>
 #include <unordered_map>
@@ -112,6 +115,10 @@ class Source {
 
   void set_migrate_timeout(Duration timeout) { migrate_timeout_ = timeout; }
   void set_saved_states(SavedStates* saved) { saved_ = saved; }
+  // Tells whether a member takes a state in pieces, which one of release 0.8 does not.
+  void set_takes_pieces(std::function<bool(const Term& node)> takes) {
+    takes_pieces_ = std::move(takes);
+  }
   PauseWindow& window() { return window_; }
   const PauseWindow& window() const { return window_; }
   // No server waits for its deferred replies beyond this time.
@@ -174,6 +181,7 @@ class Source {
     stranded,  // it was stopped, and did not start again here either
     transferring,
     ready,
+    sending,
     committing,
     retiring,
     passivating,
@@ -204,6 +212,8 @@ class Source {
     bool yields = false;  // in a merge: the target's saved state includes this one's
     Term state = {}, claim = {};
     std::size_t bytes = 0;
+    Bytes encoded = {};                  // the state, while it is being sent in pieces
+    std::size_t sent = 0;                // the bytes that have gone in pieces
     std::optional<Outcome> failed = {};  // set while the child is restarted here, under stop_first
   };
 
@@ -228,7 +238,9 @@ class Source {
   static bool knows_histories(const Handoff&);
   bool outranks(const Handoff&) const;
   void await_commit(Handoff&, Instant now);
-  void commit_ready();
+  void commit_ready(Instant now);
+  void send_piece(Handoff&, Instant now);
+  void commit(Handoff&);
   void send_commit(const Handoff&);
   void leave_commit(Handoff&);
   void fail(Handoff&, std::string why, bool transient, Instant now);
@@ -245,6 +257,7 @@ class Source {
   Number next_;
   Effects& effects_;
   SavedStates* saved_ = &no_saved_states();
+  std::function<bool(const Term&)> takes_pieces_ = [](const Term&) { return true; };
   Duration migrate_timeout_ = default_options().migrate_timeout;
   OrderedTable<Term, Handoff> handoffs_;                   // by child id, the oldest first
   std::deque<Term> queued_;                                // ids that wait for room to pause

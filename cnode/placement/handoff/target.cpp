@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "supervisorring/external_format.h"
+
 namespace supervisorring::handoff {
 
 Target::Handoff* Target::find(const Term& node, const Term& id, Number number) {
@@ -26,6 +28,9 @@ void Target::received(const Term& node, const Message& message) {
     offers_.push_back({node, message.id, message.number, *offer});
   } else if (std::holds_alternative<Open>(message.step)) {
     if (handoff) open(message.id, *handoff);
+  } else if (const auto* piece = std::get_if<Piece>(&message.step)) {
+    if (!handoff) send(node, message.id, message.number, Refused{atom("no_such_move")});
+    else if (handoff->phase == Phase::prepared) add_piece(message.id, *handoff, *piece);
   } else if (!handoff) {
     std::erase_if(offers_, is_this_offer);
   } else if (handoff->phase < Phase::adopting) {
@@ -33,6 +38,13 @@ void Target::received(const Term& node, const Message& message) {
   } else {
     open(message.id, *handoff);
   }
+}
+
+void Target::add_piece(const Term& id, Handoff& handoff, const Piece& piece) {
+  if (piece.offset != handoff.pieces.size()) return abort(id, atom("interrupted"));
+  handoff.pieces.reserve(piece.total);
+  handoff.pieces.append(piece.bytes.bytes());
+  send(handoff.source, id, handoff.number, NextPiece{});
 }
 
 void Target::refuse(const Offered& offered, Term why) {
@@ -69,14 +81,18 @@ void Target::commit(const Term& node, const Message& message, const Term& object
   }
   if (handoff->phase != Phase::prepared) return;
   if (!objection.is_nil()) return abort(message.id, objection);
+  const Result<Term> state = commit.state.is_atom(kInPieces)
+                                 ? decode_whole(std::exchange(handoff->pieces, {}))
+                                 : Result<Term>(commit.state);
+  if (!state || !(state->is_nil() || state->is_tuple(1)))
+    return abort(message.id, Term::binary("the pieces do not make a state"));
+
   handoff->phase = Phase::adopting;
   handoff->is_outranked = handoff->merges && commit.outranks;
   if (handoff->merges)
     command(message.id, *handoff,
-            Absorb{handoff->pid, commit.state, commit.lineage, commit.history, commit.outranks});
-  else
-    command(message.id, *handoff,
-            Adopt{commit.state, commit.lineage, commit.claim, commit.history});
+            Absorb{handoff->pid, *state, commit.lineage, commit.history, commit.outranks});
+  else command(message.id, *handoff, Adopt{*state, commit.lineage, commit.claim, commit.history});
 }
 
 void Target::done(const Ticket& ticket, const Done& done) {

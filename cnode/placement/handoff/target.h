@@ -54,7 +54,7 @@ class Target {
   void set_saved_states(const SavedStates* saved) { saved_ = saved; }
 
   // ---- inputs --------------------------------------------------------------------------------
-  // For the steps Offer, Open and Abort.
+  // For the steps Offer, Piece, Open and Abort.
   void received(const Term& node, const Message&);
   // `objection`: why this member cannot take the child now, or []. `pid`: of its instance here.
   void commit(const Term& node, const Message&, const Term& objection, const Term& pid);
@@ -101,9 +101,11 @@ class Target {
     Term pid = {};
     bool may_open = false;      // Open has come while the child was being adopted
     bool is_outranked = false;  // as the commit says
+    Bytes pieces = {};          // of the state, until the commit
   };
 
   Handoff* find(const Term& node, const Term& id, Number);
+  void add_piece(const Term& id, Handoff&, const Piece&);
   void open(const Term& id, Handoff&);
   void abort(Term id, const Term& why);
   void give_way(const Term& id);

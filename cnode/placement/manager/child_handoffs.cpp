@@ -37,7 +37,7 @@ bool ChildHandoffs::may_hand_off(const Term& id) const {
 
 void ChildHandoffs::deliver(const Term& node, const handoff::Message& message, Instant now) {
   using namespace handoff;
-  if (is_any_of<Offer, Open, Abort>(message.step)) return in_.received(node, message);
+  if (is_any_of<Offer, Piece, Open, Abort>(message.step)) return in_.received(node, message);
   if (!is_any_of<handoff::Commit>(message.step)) return out_.received(node, message, now);
   const auto view = parts_.children.running(message.id);
   in_.commit(node, message, objection_to_commit(node, message.id), view ? view->pid : Term());

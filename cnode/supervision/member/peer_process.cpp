@@ -271,6 +271,8 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
   std::vector<Term::Pair> entries{{atom("rows"), Term::boolean(true)}};
   for (const PeerTopic* topic : parts_.topics)
     if (auto entry = topic->entry()) entries.push_back(std::move(*entry));
+  // Release 0.8 takes the state of a handoff only in one message.
+  entries.emplace_back(atom("pieces"), Term::boolean(true));
   hello.entries = Term::map(std::move(entries));
   context.send(tuple(kPeerName, node), encode_peer_message({context.self(), std::move(hello)}));
 }
@@ -394,6 +396,7 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   peer.partitions_setting = setting != nullptr ? read_policy(*setting) : peer.policy();
   const Term* const store = hello.entries.is_map() ? hello.entries.find("store") : nullptr;
   peer.store = store ? *store : Term();
+  peer.takes_pieces = hello.entries.find("pieces") != nullptr;
   tell_gate(node);
   if (!hello.answer) send_hello(context, node, true);
   // A hello on a new connection cancels what was said on the one before.

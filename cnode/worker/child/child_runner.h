@@ -13,11 +13,14 @@
 
 namespace supervisorring {
 
-// A handoff sends the state in one message, with less than 1 MiB around it.
-inline constexpr std::size_t kLargestState = kLeastMaxMessage - (1U << 20);
+// The child is paused while its state is sent, and both nodes need thrice the state's memory.
+inline constexpr std::size_t kLargestState = 1U << 30;
+// A preview for a candidate's setup is one message, with less than 1 MiB around the state.
+inline constexpr std::size_t kLargestPreview = kLeastMaxMessage - (1U << 20);
 
-// Returns the refusal if no message can carry the state to another member.
-std::optional<child_action::StateTooLarge> check_state_size(PauseStep, const Term& state);
+// Returns the refusal if the state is larger than the limit.
+std::optional<child_action::StateTooLarge> check_state_size(PauseStep, const Term& state,
+                                                            std::size_t limit = kLargestState);
 
 class ChildRunner {
  public:

@@ -14,8 +14,9 @@ using test::T;
 
 inline const Term kHolder = atom("a"), kNext = atom("b"), kId = atom("child");
 inline constexpr Order kOrders[] = {Order::start_first, Order::pause_first, Order::stop_first};
-inline constexpr const char* kStepNames[] = {"offer",   "commit",  "open",    "abort", "vacant",
-                                             "started", "running", "refused", "taken"};
+inline constexpr const char* kStepNames[] = {"offer",   "commit", "open",    "abort",
+                                             "piece",   "vacant", "started", "running",
+                                             "refused", "taken",  "next"};
 inline constexpr const char* kVerbNames[] = {"Pause",   "Transfer",  "Stop",        "Resume",
                                              "Retire",  "Start",     "Adopt",       "Absorb",
                                              "Discard", "Passivate", "AwaitReplies"};

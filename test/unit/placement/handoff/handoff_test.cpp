@@ -43,6 +43,43 @@ TEST_F(Handoffs, AMemberReplacesAnInstanceOfItsOwnByAFreshOne) {
   EXPECT_EQ(outcome(), "ok");
 }
 
+// ---- large states ----------------------------------------------------------------------------
+
+class LargeHandoffs : public Handoffs {
+ protected:
+  LargeHandoffs() { a.state = large; }
+  const Term large = binary(std::string(kLargestWholeState, 'x') + "end");
+};
+
+// A graceful stop lost a state that did not fit one message.
+TEST_F(LargeHandoffs, OnePieceIsOnItsWayAtATime) {
+  begin();
+  run("piece");
+  std::string pieces;
+  for (std::size_t sent = 0; sent <= kLargestWholeState; sent += kPieceBytes)
+    pieces += " piece next";
+  EXPECT_EQ(run("commit"), pieces.substr(1));
+  run();
+  EXPECT_EQ(outcome(), "ok");
+  EXPECT_TRUE(b.state == large);
+}
+
+TEST_F(LargeHandoffs, AnInterruptionLeavesTheStateAtTheSource) {
+  begin(Order::stop_first);
+  run("next");
+  disconnect();
+  run();
+  EXPECT_EQ(outcome(), "the connection went");
+  EXPECT_TRUE(a.pid.is_pid() && a.state == large && !b.candidate.is_pid());
+}
+
+TEST_F(LargeHandoffs, AMemberThatTakesNoPiecesGetsNone) {
+  a.source.set_takes_pieces([](const Term&) { return false; });
+  begin();
+  EXPECT_EQ(run(), "offer b:Start started a:Pause a:Transfer abort a:Resume b:Discard");
+  EXPECT_EQ(outcome(), "the release there takes no state of more than 63 MiB");
+}
+
 // ---- between the languages -------------------------------------------------------------------
 
 TEST(HandoffLanguages, ABeamStateIsReportedUnlessMigrateOrTheStoreCarriesIt) {

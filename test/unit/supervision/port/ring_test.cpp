@@ -177,7 +177,7 @@ TEST_F(PortRingTest, ItSaysHelloAsABeam) {
   for (const char* part :
        {"{send,{supervisorring_peer,p@h},{supervisorring_peer,<b@h.3.0>,{hello,1,#{"
         "cluster => {0,unfounded},deliveries => running,format => 25,key => #Ref<",
-        ">,kind => beam,records => ", ",supervisors => [],views => "})
+        ">,kind => beam,pieces => true,records => ", ",supervisors => [],views => "})
     EXPECT_NE(text().find(part), std::string::npos) << text();
 }
 

@@ -126,14 +126,15 @@ TEST_F(NativeHandoff, AMoveThatFailedLeavesTheChildAsItWas) {
   EXPECT_EQ(first + second, "ok: 1ok: 2");
 }
 
-// The connection of a node that gets such a message closes.
-TEST_F(NativeHandoff, AStateLargerThanAMessageDoesNotMove) {
+TEST_F(NativeHandoff, AStateLargerThanTheLimitDoesNotMove) {
   struct Large : Obedient {
-    std::optional<Term> save_state() override { return binary(std::string(64 << 20, 'x')); }
+    std::optional<Term> save_state() override {
+      return Term::list(std::vector(1025, binary(std::string(1 << 20, 'x'))));
+    }
   };
   const Term pid = start<Large>(kA);
   pause(pid);
-  EXPECT_NE(seal(pid).find("save_state() gives 67108"), std::string::npos) << outcome;
+  EXPECT_NE(seal(pid).find("save_state() gives 1074790400"), std::string::npos) << outcome;
   resume(pid);
   EXPECT_EQ(ask(kA, pid, "count"), "ok: 1");
 }

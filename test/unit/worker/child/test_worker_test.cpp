@@ -52,9 +52,11 @@ TEST(TestWorker, AnswersCallsAndKeepsItsStateWhenItMoves) {
   EXPECT_EQ(worker.ended(), std::nullopt);
 }
 
-TEST(TestWorker, DoesNotMoveWithMoreThanAMessageTakes) {
+TEST(TestWorker, DoesNotMoveWithMoreThanTheLimit) {
   struct Large : GenServer {
-    std::optional<Term> save_state() override { return binary(std::string(64 << 20, 'x')); }
+    std::optional<Term> save_state() override {
+      return Term::list(std::vector(1025, binary(std::string(1 << 20, 'x'))));
+    }
     CallReaction handle_call(const Term&, const From&) override { return reply(atom("here")); }
   };
   TestWorker<Large> worker;

@@ -46,7 +46,7 @@ init({Sup, Module, Args}) ->
             Specs = complete(Given),
             Period = check(Flags, Specs),
             _ = supervisorring_on_demand:declare(Sup, Flags),
-            supervisorring_module_check:log_if_missing(Sup, Flags),
+            supervisorring_module_check:start(Sup, Flags),
             is_map(Flags) andalso not maps:get(persist, Flags, true)
                 andalso clear(Sup, Specs, ?CLEAR_WITHIN_MS),
             {ok, {#{strategy => one_for_all, intensity => ?MAX_RESTARTS, period => 2 * Period},

@@ -1,27 +1,106 @@
-%% Names a misspelt `on_demand' module when its supervisor starts. That is no error of the start,
-%% since in a deploy other members may have the module already.
+%% Keeps a node from being ready if it starts a supervisor without the code for its children, so
+%% that a rolling deploy of an incomplete release halts.
+%%
+%% That concerns the `on_demand' module, and the module of any child that runs on another member by
+%% then. A kind of child that comes later does not count, since a deploy may be adding it. The start
+%% of the supervisor succeeds either way, and the node is ready once the code is loaded.
 -module(supervisorring_module_check).
 
--export([log_if_missing/2]).
+-export([start/2]).
 
--spec log_if_missing(supervisorring:sup(), Flags :: term()) -> ok.
-log_if_missing(Sup, #{on_demand := Module} = Flags) ->
-    case may_own(maps:get(members, Flags, all)) andalso not is_server(Module) of
-        true ->
-            logger:error("supervisorring: ~tp has on_demand: ~tp, but this node has no such module "
-                         "with init/1, and no such C++ class. Correct the name, or leave this node "
-                         "out with members:.", [Sup, Module]);
+%% The node may be ready for this long before its dynamic children have been checked.
+-define(FIRST_PAUSE_MS, 10).
+-define(LONGEST_PAUSE_MS, 250).
+-define(RECHECK_MS, 1000).
+
+-type need() :: {server, module()} | {child, module(), supervisorring:id()}.
+
+%% Runs in the supervisor's top process, with which the check ends.
+-spec start(supervisorring:sup(), Flags :: term()) -> ok.
+start(Sup, #{members := Members} = Flags) ->
+    case may_own(Members) of
+        true -> start(Sup, maps:remove(members, Flags));
         false -> ok
     end;
-log_if_missing(_Sup, _Flags) ->
+start(Sup, Flags) ->
+    Missing = missing_server(Sup, Flags),
+    Top = self(),
+    _ = spawn(fun() ->
+        Monitor = monitor(process, Top),
+        try await_children(Sup, Missing, Monitor, ?FIRST_PAUSE_MS)
+        catch _:_SupervisorOrApplicationHasStopped -> ok
+        end
+    end),
     ok.
 
 may_own(Nodes) when is_list(Nodes) -> lists:member(node(), Nodes);
 may_own(Kind) -> Kind =/= native.
 
-is_server(Module) ->
-    _ = code:ensure_loaded(Module),
-    try erlang:function_exported(Module, init, 1) orelse
-            supervisorring_inputs:request(has_class, [Module]) =:= true
-    catch _:_NoProgram -> true
+-spec missing_server(supervisorring:sup(), Flags :: term()) -> [need()].
+missing_server(Sup, #{on_demand := Module}) ->
+    case is_missing(Sup, {server, Module}) of
+        true ->
+            logger:error("supervisorring: ~tp has on_demand: ~tp, but this node has no such module "
+                         "with init/1, and no such C++ class. Correct the name, or leave this node "
+                         "out with members:.", [Sup, Module]),
+            [{server, Module}];
+        false ->
+            []
+    end;
+missing_server(_Sup, _Flags) ->
+    [].
+
+-spec await_children(supervisorring:sup(), [need()], reference(), Ms :: pos_integer()) -> ok.
+await_children(Sup, Missing, Monitor, Ms) ->
+    pause(Monitor, Ms),
+    case Missing of
+        [] -> ok;
+        _ -> report(Sup, Missing)
+    end,
+
+    case supervisorring_inputs:request(needed_modules, [Sup]) of
+        wait ->
+            await_children(Sup, Missing, Monitor, min(2 * Ms, ?LONGEST_PAUSE_MS));
+        Needed ->
+            Children = [{child, Module, Id} || {Module, Id} <- Needed,
+                                               is_missing(Sup, {child, Module, Id})],
+            _ = [logger:error("supervisorring: the child ~tP of ~tp needs ~tp, which this node has "
+                              "neither as a module nor as a C++ class", [Id, 10, Sup, Module])
+                 || {child, Module, Id} <- Children],
+            await_code(Sup, Missing ++ Children, Monitor)
+    end.
+
+%% The report is repeated, since the port program may have been restarted.
+-spec await_code(supervisorring:sup(), [need()], reference()) -> ok.
+await_code(_Sup, [], _Monitor) ->
+    ok;
+await_code(Sup, Missing, Monitor) ->
+    report(Sup, Missing),
+    pause(Monitor, ?RECHECK_MS),
+    case [Need || Need <- Missing, is_missing(Sup, Need)] of
+        [] -> report(Sup, []);
+        Still -> await_code(Sup, Still, Monitor)
+    end.
+
+-spec report(supervisorring:sup(), [need()]) -> ok.
+report(Sup, Missing) ->
+    ok = supervisorring_inputs:request(missing_code, [Sup, [element(2, Need) || Need <- Missing]]).
+
+-spec pause(reference(), timeout()) -> ok.
+pause(Monitor, Ms) ->
+    receive {'DOWN', Monitor, process, _, _} -> exit(normal)
+    after Ms -> ok
+    end.
+
+%% A child that runs nowhere must not keep a whole cluster from getting ready.
+-spec is_missing(supervisorring:sup(), need()) -> boolean().
+is_missing(_Sup, {server, Module}) ->
+    try not supervisorring_code:is_callable(Module, init, 1) andalso
+            supervisorring_inputs:request(has_class, [Module]) =/= true
+    catch _:_NoProgram -> false
+    end;
+is_missing(Sup, {child, Module, Id}) ->
+    try not supervisorring_code:is_loaded(Module) andalso
+            is_pid(supervisorring_lookup:whereis(Sup, Id))
+    catch _:_Unknown -> false
     end.

@@ -112,6 +112,7 @@ Term status_of(const SupervisionState& state, const SupervisorState& sup, Instan
        {atom("quarantined"), count(failures.quarantined)},
        {atom("failures"), Term::list(std::move(failures.listed))},
        {atom("sent_back"), sent_back_of(state, sup)},
+       {atom("missing_code"), sup.missing_code},
        {atom("pending"), pending_of(sup)}});
 }
 

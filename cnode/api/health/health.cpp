@@ -305,6 +305,10 @@ void HealthAssessment::check_children(const StatusPart& supervisor) {
                     (why.empty() ? "" : ": " + why));
     problems_.back().is_routine = state == "reading" && why.empty();
   }
+  if (const auto modules = supervisor["missing_code"].texts(); !modules.empty())
+    not_serving("missing_code", "lacks the code for " + name,
+                "the node has no module and no C++ class for " + phrase::names(modules) +
+                    "; add that to its release, or leave the node out with members:");
   if (const StatusPart back = supervisor["sent_back"]; back.term.is_map())
     degraded("children_sent_back",
              phrase::count(back["children"].number(), "child has", "children have") +

@@ -6,6 +6,7 @@
 #include "api/calls/exec.h"
 #include "api/calls/owner_guesses.h"
 #include "api/calls/removal.h"
+#include "api/health/missing_code.h"
 #include "api/rpc/answers.h"
 #include "api/rpc/child_changes.h"
 #include "api/rpc/lookups.h"
@@ -96,6 +97,7 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
                         state->draining, state->faults, state->stores});
   define_exec(node, state->supervisors);
   define_drain(node, state->draining);
+  define_missing_code(node, state->supervisors, state->workers);
 }
 
 }  // namespace supervisorring

@@ -80,6 +80,8 @@ struct SupervisorState {
   // Written by OwnerResolver::leave_to_beams().
   std::string without_class;
 
+  // Beside a BEAM: the modules that it lacks for the children (api/health/missing_code.h).
+  Term missing_code;
   // Beside a BEAM: the supervisor's top process there has ended, so what runs here for it will end.
   bool gone = false;
   // Beside a BEAM: start_link waits there for the first children, at most until then.

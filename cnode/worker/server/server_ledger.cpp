@@ -268,8 +268,10 @@ void ServerLedger::conclude(const Call& call, const Term& result) {
     }
     // Its handler has not run.
     if (!call.since) return;
-    if ((*call.since == changes_ || call.ack == Ack::never) &&
-        !(call.must_save && result.is_tagged("ok", 2)))
+    // A request that no handler takes has not run either, and another release may have one.
+    const Term* const reply = server::reply_in(result);
+    const bool has_run = reply != nullptr && !server::is_bad_request(*reply);
+    if ((*call.since == changes_ || call.ack == Ack::never) && !(call.must_save && has_run))
       return requests_.forget(*call.key);
   }
   // A record that exists only for its entries is marked, so that it is erased after them.

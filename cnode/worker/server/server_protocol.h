@@ -75,6 +75,11 @@ inline const Term* reply_in(const Term& result) {
 inline const Term* failure_in(const Term& result) {
   return result.is_tagged("failed", 2) ? &result[1] : nullptr;
 }
+// An Actor replies so if none of its handlers takes the request.
+inline bool is_bad_request(const Term& reply) {
+  return reply.is_tagged("error", 2) && reply[1].is_tagged("bad_request", 2) &&
+         reply[1][1].is_binary();
+}
 inline Term failed(const Term& reason) { return tuple(atom("failed"), reason); }
 inline bool is_expired(const Term& result) {
   const Term* const reason = failure_in(result);

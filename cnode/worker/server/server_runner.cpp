@@ -81,6 +81,8 @@ void ServerRunner::serve(const GenServer::From& from, const Term& request, WallM
   }
   GenServer::CallReaction reaction = object.handle_call(call.request, from);
   if (auto* reply = std::get_if<GenServer::Reply>(&reaction)) {
+    // In a module, such a request is a crash.
+    if (server::is_bad_request(reply->value)) layer_->count_crash(reply->value[1]);
     layer_->reply(from.term, std::move(reply->value));
   } else if (auto* stop = std::get_if<GenServer::Stop>(&reaction)) {
     if (stop->reply) layer_->reply(from.term, std::move(*stop->reply));

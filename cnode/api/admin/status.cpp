@@ -4,8 +4,10 @@
 #include <iterator>
 
 #include "api/health/health.h"
+#include "otp/term/failure_summary.h"
 #include "supervision/member/shared_state.h"
 #include "supervision/supervisor/failing_children.h"
+#include "supervision/supervisor/local_sup.h"
 #include "supervisorring/version.h"
 
 namespace supervisorring {
@@ -80,6 +82,13 @@ Term sent_back_of(const SupervisionState& state, const SupervisorState& sup) {
                     {atom("text"), crashes.text}});
 }
 
+Term servers_sent_back_of(const SupervisorState& sup, Instant now) {
+  const auto last =
+      sup.local_process ? sup.local_process->fallback_starts().sent_back(now) : std::nullopt;
+  if (!last) return atom("false");
+  return Term::map({{atom("id"), last->id}, {atom("text"), binary(failure_summary(last->reason))}});
+}
+
 Term status_of(const SupervisionState& state, const SupervisorState& sup, Instant now) {
   const auto count = [](std::size_t n) { return Term::unsigned_integer(n); };
   const PlacementReport::Status moves =
@@ -112,6 +121,7 @@ Term status_of(const SupervisionState& state, const SupervisorState& sup, Instan
        {atom("quarantined"), count(failures.quarantined)},
        {atom("failures"), Term::list(std::move(failures.listed))},
        {atom("sent_back"), sent_back_of(state, sup)},
+       {atom("servers_sent_back"), servers_sent_back_of(sup, now)},
        {atom("missing_code"), sup.missing_code},
        {atom("pending"), pending_of(sup)}});
 }

@@ -26,8 +26,9 @@
 //
 // **Errors.** A call that matches no handler is answered with {:error, {:bad_request, text}}, which
 // names the argument and the field. Other messages of that kind are logged. Either way, the worker
-// goes on. In a server on demand, an exception fails only its request, and a new object goes on
-// from the last good state. Any other worker terminates, and its supervisor restarts it.
+// goes on. A server on demand counts such a call as a crash, and does not save its reply. There, an
+// exception fails only its request, and a new object goes on from the last good state. Any other
+// worker terminates, and its supervisor restarts it.
 //
 // **Hooks.** The class may have the public functions `setup` and `upgrade`. A server on demand can
 // also derive from Activated and UpgradesRows.
@@ -258,7 +259,7 @@ class Actor : public ActorBase {
     mismatch.exactness = Mismatch::Exactness::preferred;
     mismatch.allows_absent_keys = true;
     std::optional<State> loaded = detail::decode_as<State>(saved, mismatch);
-    auto checked = loaded ? detail::StoredForm::of(saved, detail::saved_term(*loaded))
+    auto checked = loaded ? detail::StoredForm::of_state(saved, detail::saved_term(*loaded))
                           : Error{mismatch.text()};
     if (!checked) throw Exit{tuple(atom("bad_state"), binary(checked.error()))};
     form = std::move(checked).value();

@@ -40,7 +40,7 @@
 
 // An Elixir struct; `module` is its name in Erlang, such as "Elixir.Job". In a request, a field
 // that is a std::optional may be absent, and other keys are ignored. In a state, any absent field
-// keeps its default, and other keys refuse the state.
+// keeps its default, and other keys are saved again (stored_form.h).
 #define SR_STRUCT(Type, module, ...) \
   SR_DESCRIBED("SR_STRUCT", Type, ::supervisorring::detail::AsStruct{module}, __VA_ARGS__)
 
@@ -59,9 +59,9 @@
   SR_DESCRIBED("SR_KEYWORDS", Type, ::supervisorring::detail::AsKeywords{}, __VA_ARGS__)
 
 // The state of an Actor: a map with atom keys and '__version__'. An absent key keeps the default of
-// its field. An unknown key or a newer version is an error, so that no data is dropped. A map
-// without '__version__' has version 1. An Actor that loads an Elixir struct saves it as one, but
-// its new and upgraded states are plain maps.
+// its field. An Actor saves the keys that it does not know as they were (stored_form.h), and a
+// newer version is an error. A map without '__version__' has version 1. An Actor that loads an
+// Elixir struct saves it as one, but its new and upgraded states are plain maps.
 //
 //     struct Route { std::vector<Point> stops; };
 //     SR_STATE(Route, 1, stops);  // %{__version__: 1, stops: []}
@@ -427,6 +427,10 @@ struct Codec<T> {
       return mismatch.expected("a version up to " + std::to_string(kVersion), *version);
     if (!kModule.empty() && !detail::is_struct(term, kModule))
       return mismatch.expected("the struct " + std::string(kModule), term);
+
+    // Only a stored term allows absent keys, and its StoredForm judges the unknown ones.
+    if (mismatch.allows_absent_keys && mismatch.allows_other_keys)
+      return detail::decode_fields<T>(term, mismatch);
     T value{};
     for (const auto& [key, entry] : term.pairs())
       if (!key.is_atom(detail::kVersionKey) && !key.is_atom(detail::kStructKey) &&

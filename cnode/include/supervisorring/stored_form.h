@@ -13,9 +13,12 @@
 // | undefined                           | nil               | refused       |
 // | some keywords, in any order         | all, as declared  | refused       |
 // | a DateTime of another precision     | a DateTime        | refused       |
+// | a field of a later release          | no such key       | refused       |
 //
 // Lists are stricter because an element that both moves and changes cannot be recognized. Such
 // an element can also gain nil for an absent optional key.
+//
+// An unknown field is also refused if its map lacks a declared one, since it may have been renamed.
 #pragma once
 
 #include <memory>
@@ -29,12 +32,14 @@ class StoredForm {
  public:
   // The error has the path of the first field that would be lost or changed.
   static Result<StoredForm> of(const Term& stored, const Term& encoded);
+  // The same, but it keeps the fields that the type lacks, except in a takeover from a module.
+  static Result<StoredForm> of_state(const Term& stored, const Term& encoded);
   // Returns the term to save, given the encoding of the state as it is now.
   Term restore(Term current) const;
 
  private:
   struct Loaded {
-    Term stored, encoded;
+    mutable Term stored, encoded;  // as of the last load or save
   };
   std::unique_ptr<const Loaded> loaded_;  // It is null if the two are identical.
 };

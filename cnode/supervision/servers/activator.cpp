@@ -1,5 +1,5 @@
-// After `bad_state`, the owner records another member as the holder, and calls `activate_for`
-// there.
+// An owner that cannot start a server records another member as the holder, and calls
+// `activate_for` there.
 #include "supervision/servers/activator.h"
 
 #include <algorithm>
@@ -37,6 +37,12 @@ bool is_no_fault_of_the_child(const Term& reason) {
   return is_refused_claim(reason) || text == "killed" || text == "noproc" ||
          reason.is_tagged("already_started", 2) || reason.is_tagged("no_program", 2) ||
          (reason.is_tuple(2) && reason[0].is_tagged("no_program", 2));
+}
+
+// A class may also refuse an id on purpose, as its module would.
+bool is_fault_of_the_class(const Term& reason) {
+  return classify_activation_failure(reason) == ActivationFailure::exception ||
+         reason.is_tagged("bad_argument", 2) || reason.is_tagged("no_cpp_class", 3);
 }
 
 Term activation_answer(const SupReply& reply) {
@@ -109,10 +115,17 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
   const bool is_new = !view || view->state == Supervisor::ChildState::down;
   if (is_new && room() == 0) return await_room(context, from, id);
   if (view && is_new) local_.delete_entry(context, id);
+  // The class would give a new server a state that its module cannot use.
+  if (auto creators = local_.fallback_starts().creators();
+      !creators.empty() && is_new && !sup_.saved->has_state(id) &&
+      delegate(context, from, id, std::move(creators), Term()))
+    return;
+
   start_server(context, id, [this, from, id](ProcessContext& own, const Term& answer) {
-    const bool cannot_load = answer.is_tagged("failed", 2) && answer[1].is_tagged("bad_state", 2);
-    if (cannot_load && delegate(own, from, id)) return;
-    if (cannot_load || answer.is_tagged("ok", 2)) cannot_load_.erase(id);
+    const bool has_failed = answer.is_tagged("failed", 2);
+    if (has_failed) local_.fallback_starts().note_refusal(id, answer[1], own.time().now);
+    if (has_failed && delegate(own, from, id, delegates_after(id, answer[1]), answer[1])) return;
+    if (has_failed || answer.is_tagged("ok", 2)) cannot_load_.erase(id);
     answer_caller(own, from, id, answer);
   });
 }
@@ -188,11 +201,22 @@ void Activator::request_start(ProcessContext& context, const Term& id, Answer th
                       });
 }
 
-// Another member may have newer code. Each attempt of a caller tries one, and this returns false
-// when all have failed.
-bool Activator::delegate(ProcessContext& context, const Term& from, const Term& id) {
+std::vector<Term> Activator::delegates_after(const Term& id, const Term& failure) const {
+  // Another member may have newer code, or the code at all.
   const auto owners = parts_.resolver.ring_of(sup_);
-  std::vector<Term> members(owners->members().begin(), owners->members().end());
+  if (failure.is_tagged("bad_state", 2) || !sup_.missing_code.is_nil())
+    return {owners->members().begin(), owners->members().end()};
+
+  // One BEAM is enough, since the fault may as well be in the id.
+  const std::vector<Term> beams = local_.fallback_starts().beams();
+  if (beams.empty() || !is_fault_of_the_class(failure)) return {};
+  return {beams[id.hash() % beams.size()]};
+}
+
+// Each attempt of a caller tries one member, and this returns false when all have failed.
+bool Activator::delegate(ProcessContext& context, const Term& from, const Term& id,
+                         std::vector<Term> members, const Term& failure) {
+  if (members.empty()) return false;
   const NodeSet& tried = cannot_load_[id];
   std::erase_if(members, [&](const Term& node) {
     return node == context.node_name() || tried.contains(node);
@@ -215,6 +239,9 @@ bool Activator::delegate(ProcessContext& context, const Term& from, const Term& 
     if (answer.is_tagged("ok", 2)) {
       last_delegate_ = node;
       cannot_load_.erase(id);
+      // A state of a newer version is no fault.
+      if (!failure.is_tagged("bad_state", 2) && !local_.fallback_starts().beams().empty())
+        local_.fallback_starts().note_served_by_beam(id, failure, own.time().now);
     }
     answer_caller(own, from, id, has_failed ? error_answer(atom("not_ready")) : answer);
   };

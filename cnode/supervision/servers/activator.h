@@ -44,8 +44,8 @@ class Activator {
   // Replies with {ok, Pid}, with {failed, Reason}, or with anything else if the caller should try
   // again.
   void activate(ProcessContext&, const Term& from, const Term& id);
-  // Serves {activate_for, Id, Owner, View}, which an owner sends if it cannot load the server's
-  // state. The reply is that of activate(), or `declined`.
+  // Serves {activate_for, Id, Owner, View}, which an owner sends if it cannot start the server.
+  // The reply is that of activate(), or `declined`.
   void activate_for(ProcessContext&, const Term& from, const Term& request);
   // Returns false if the message is not about servers. REQUIRES: the supervisor is on demand.
   bool handle_message(ProcessContext&, const Term& message);
@@ -78,7 +78,10 @@ class Activator {
   void note_failed_activation(ProcessContext&, const Term& id, const Term& reason);
   // As Store::read(), but it answers in this process.
   void read_record(ProcessContext&, const Term& id, const StoreAnswer& then);
-  bool delegate(ProcessContext&, const Term& from, const Term& id);
+  // `failure` is the reason of the start here, or [] if there was none.
+  std::vector<Term> delegates_after(const Term& id, const Term& failure) const;
+  bool delegate(ProcessContext&, const Term& from, const Term& id, std::vector<Term> members,
+                const Term& failure);
   // These return how many more servers may start.
   std::uint64_t room_under_max_active() const;
   std::uint64_t room() const;

@@ -4,8 +4,17 @@
 #include <utility>
 
 #include "cluster/member/requests.h"
+#include "worker/server/server_record.h"
+#include "worker/server/takeover.h"
 
 namespace supervisorring {
+
+namespace {
+
+// An activation waits for it, and its caller has 5 s by default.
+constexpr Duration kModuleAnswer = std::chrono::seconds(1);
+
+}  // namespace
 
 bool can_be_fallback(const Peers& peers, const Term& node, const Term& supervisor) {
   const PeerInfo* const peer = peers.find(node);
@@ -63,10 +72,13 @@ void FallbackStarts::ask(ProcessContext& context, const Term& module) {
   for (const Term& node : fallbacks())
     context.erpc(node, atom("code"), atom("ensure_loaded"), {module}, kChangeTimeout,
                  [this, module, node](ProcessContext&, const CallResult& answer) {
-                   if (!answer.ok) return;
-                   const bool has_it = answer.value.is_tagged("module", 2);
-                   modules_[module][node] = has_it ? HasModule::yes : HasModule::no;
+                   note_answer(module, node, answer);
                  });
+}
+
+void FallbackStarts::note_answer(const Term& module, const Term& node, const CallResult& answer) {
+  if (!answer.ok) return;
+  modules_[module][node] = answer.value.is_tagged("module", 2) ? HasModule::yes : HasModule::no;
 }
 
 bool FallbackStarts::delegate(ProcessContext& context, const ChildSpec& spec, const Term& request,
@@ -103,6 +115,55 @@ bool FallbackStarts::delegate(ProcessContext& context, const ChildSpec& spec, co
                {Duration::max()}, answered);
   return true;
 }
+
+// ---- servers on demand -----------------------------------------------------------------------
+
+std::vector<Term> FallbackStarts::beams() const {
+  return sup_.manager && sup_.manager->fallbacks().may_decline() ? fallbacks()
+                                                                 : std::vector<Term>();
+}
+
+void FallbackStarts::mark_takeover(ProcessContext& context, const Term& record,
+                                   const Record& then) {
+  const auto parsed = sup_.flags.on_demand ? ServerRecord::from(record) : std::nullopt;
+  if (!parsed || beams().empty()) return then(context, record);
+
+  const ChildSpec spec = sup_.flags.on_demand->spec_for(Term());
+  if (!fallbacks_where(spec, HasModule::yes).empty()) return then(context, parsed->as_takeover());
+  const std::vector<Term> unasked = fallbacks_where(spec, HasModule::unknown);
+  if (unasked.empty()) return then(context, record);
+
+  const Term &module = sup_.flags.on_demand->module, &node = unasked.front();
+  context.erpc(node, atom("code"), atom("ensure_loaded"), {module}, kModuleAnswer,
+               [=, this](ProcessContext& own, const CallResult& answer) {
+                 // A takeover refuses more, so it is the safe guess.
+                 if (!answer.ok) return then(own, parsed->as_takeover());
+                 note_answer(module, node, answer);
+                 mark_takeover(own, record, then);
+               });
+}
+
+void FallbackStarts::note_refusal(const Term& id, const Term& reason, Instant now) {
+  if (!sup_.flags.on_demand || !takeover::is_unfit_class(reason)) return;
+  unfit_ = reason;
+  if (!creators().empty()) note_served_by_beam(id, reason, now);
+}
+
+std::vector<Term> FallbackStarts::creators() const {
+  if (unfit_.is_nil() || !sup_.flags.on_demand || beams().empty()) return {};
+  return fallbacks_where(sup_.flags.on_demand->spec_for(Term()), HasModule::yes);
+}
+
+void FallbackStarts::note_served_by_beam(const Term& id, const Term& reason, Instant now) {
+  sent_back_ = {id, reason.is_nil() ? unfit_ : reason, now};
+}
+
+std::optional<FallbackStarts::SentBack> FallbackStarts::sent_back(Instant now) const {
+  const bool is_recent = sent_back_ && now - sent_back_->at < ServerFailures::kRemembered;
+  return is_recent ? sent_back_ : std::nullopt;
+}
+
+// ---- on the BEAM -----------------------------------------------------------------------------
 
 bool FallbackStarts::accept(const Term& id, const Term& delegation) {
   const Term &owner = delegation[2], &view = delegation[3], &reason = delegation[4];

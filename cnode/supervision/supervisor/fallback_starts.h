@@ -4,9 +4,13 @@
 // The owner records the BEAM as the holder, and then passes the request on as
 // {fall_back, Request, Owner, View, Reason}. Only the BEAMs know which modules they have, so they
 // are asked about each module that runs here. It runs in the local supervisor's process.
+//
+// The Activator passes servers on demand on by itself. It learns here which BEAMs can take them.
 #pragma once
 
+#include <functional>
 #include <map>
+#include <optional>
 #include <unordered_map>
 #include <vector>
 
@@ -36,6 +40,25 @@ class FallbackStarts {
   // BEAM's answer, or the failure `noconnection` if the request should be repeated.
   bool delegate(ProcessContext&, const ChildSpec&, const Term& request, CallContinuation then);
 
+  // ---- servers on demand, on their owner --------------------------------------------------------
+  // Returns the BEAM members that may own children. There are none for a member that is a BEAM.
+  std::vector<Term> beams() const;
+  // `then` gets the stored record, which is marked if it is a takeover (worker/server/takeover.h).
+  using Record = std::function<void(ProcessContext&, const Term&)>;
+  void mark_takeover(ProcessContext&, const Term& record, const Record& then);
+  // A server has not started here for that reason.
+  void note_refusal(const Term& id, const Term& reason, Instant now);
+  // Returns the BEAMs that have to create the new servers, since the class has proved unfit.
+  std::vector<Term> creators() const;
+  // A BEAM runs the server, because the class has failed. Without a reason, it is the unfit class.
+  void note_served_by_beam(const Term& id, const Term& reason, Instant now);
+  struct SentBack {
+    Term id, reason;
+    Instant at;
+  };
+  // Returns the last of those, unless it is old.
+  std::optional<SentBack> sent_back(Instant now) const;
+
   // ---- on the BEAM ------------------------------------------------------------------------------
   // Returns true if the request in `delegation` has to be carried out at once.
   bool accept(const Term& id, const Term& delegation);
@@ -46,11 +69,14 @@ class FallbackStarts {
   std::vector<Term> fallbacks() const;
   std::vector<Term> fallbacks_where(const ChildSpec&, HasModule) const;
   void ask(ProcessContext&, const Term& module);
+  void note_answer(const Term& module, const Term& node, const CallResult&);
 
   const Peers& peers_;
   ViewDriver& views_;
   SupervisorState& sup_;
   std::unordered_map<Term, std::map<Term, HasModule, Precedes>> modules_;  // by module, by node
+  Term unfit_;  // the reason for which the class cannot stand for the module, or []
+  std::optional<SentBack> sent_back_;
 };
 
 }  // namespace supervisorring

@@ -577,6 +577,7 @@ void Instances::release(ProcessContext& context, const Ticket& ticket, child_eve
 CallContinuation Instances::awaiting_release(const Ticket& ticket, const ProcessWork& then) {
   return [this, ticket, then](ProcessContext& own, const CallResult& result) {
     if (result.ok) return then(own);
+    local_.fallback_starts().note_refusal(ticket.id, result.value, own.time().now);
     const Candidate* const slow = candidate(ticket);
     if (slow == nullptr || !result.value.is_atom("timeout"))
       return fail(own, ticket, "the new instance ended: " + to_text(result.value, 500));

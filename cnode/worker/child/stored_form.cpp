@@ -8,6 +8,8 @@
 #include <vector>
 
 #include "supervisorring/elixir_types.h"
+#include "worker/child/child_strand.h"
+#include "worker/server/takeover.h"
 
 namespace supervisorring::detail {
 namespace {
@@ -56,6 +58,11 @@ bool has_tag(const Term& term) {
   return term.is_tagged(kVariantTag, 3) || term.is_tagged(kSomeTag, 2);
 }
 
+bool is_field(const Term& map, const Term& key) {
+  return key.is_atom() && !key.is_atom("__struct__") && !key.is_atom("__version__") &&
+         !is_mapset_version(map, key);
+}
+
 // ---- loading ---------------------------------------------------------------------------------
 
 struct FieldLoss {
@@ -87,7 +94,7 @@ std::optional<FieldLoss> find_loss_in_map(const Term& stored, const Term& encode
     std::optional<FieldLoss> loss;
     if (again == nullptr)
       loss = {"", key.is_atom("__struct__") ? "it would be dropped: declare the type with SR_STRUCT"
-                                            : "it would be dropped, since the C++ type lacks it"};
+                                            : std::string(takeover::kLacksField)};
     else if (key.is_atom("microsecond") && has_time_precision(stored) && in_list == InList::no &&
              value.is_tuple(2) && again->is_tuple(2))
       loss = find_loss(value[0], (*again)[0], in_list);
@@ -121,10 +128,35 @@ std::optional<FieldLoss> find_loss(const Term& stored, const Term& encoded, InLi
   return std::nullopt;
 }
 
+// Removes the fields that a later release has added outside of lists.
+Term without_later_fields(const Term& stored, const Term& encoded) {
+  if (is_identical(stored, encoded) || has_tag(stored) || has_tag(encoded)) return stored;
+  if (stored.is_tuple() && encoded.is_tuple(stored.size())) {
+    std::vector<Term> elements;
+    elements.reserve(stored.size());
+    for (std::size_t i = 0; i < stored.size(); ++i)
+      elements.push_back(without_later_fields(stored[i], encoded[i]));
+    return Term::tuple(std::move(elements));
+  }
+  if (!stored.is_map() || !encoded.is_map()) return stored;
+
+  const Term given = sorted_map(stored), known = sorted_map(encoded);
+  const bool has_all = std::ranges::all_of(known.pairs(), [&](const Term::Pair& pair) {
+    return !is_field(known, pair.first) || given.find(pair.first) != nullptr;
+  });
+  std::vector<Term::Pair> pairs;
+  for (const auto& [key, value] : given.pairs()) {
+    const Term* const again = known.find(key);
+    if (again != nullptr) pairs.emplace_back(key, without_later_fields(value, *again));
+    else if (!has_all || !is_field(given, key)) pairs.emplace_back(key, value);
+  }
+  return Term::map(std::move(pairs));
+}
+
 // ---- saving ----------------------------------------------------------------------------------
 
 // One part of a state: as it was stored, as it was encoded after the load, and as it is now.
-// Invariant: find_loss() has accepted the first two, so they have the same shape.
+// Invariant: the first two have the same shape, apart from the fields of a later release.
 struct StatePart {
   const Term &stored, &encoded, &current;
   bool is_upgraded = false;  // The version has risen, so the new fields are written.
@@ -153,6 +185,9 @@ Term StatePart::restored_map() const {
       pairs.emplace_back(key, StatePart{*was, *loaded, value, upgrades}.restored());
     else if (!stays_absent) pairs.emplace_back(key, value);
   }
+  for (const auto& [key, value] : given.pairs())
+    if (is_field(given, key) && known.find(key) == nullptr && current.find(key) == nullptr)
+      pairs.emplace_back(key, value);
   if (const Term* const version = is_set ? given.find("version") : nullptr)
     pairs.emplace_back(atom("version"), *version);
   if (const Term* const module = given.find("__struct__");
@@ -233,9 +268,24 @@ Result<StoredForm> StoredForm::of(const Term& stored, const Term& encoded) {
   return form;
 }
 
+Result<StoredForm> StoredForm::of_state(const Term& stored, const Term& encoded) {
+  Result<StoredForm> exact = of(stored, encoded);
+  const ServerLayer* const server =
+      ChildStrand::runs_any() ? ChildStrand::running().server() : nullptr;
+  if (exact || (server != nullptr && server->takes_over())) return exact;
+
+  Result<StoredForm> form = of(without_later_fields(stored, encoded), encoded);
+  if (form) form->loaded_ = std::make_unique<const Loaded>(Loaded{stored, encoded});
+  return form;
+}
+
 Term StoredForm::restore(Term current) const {
   if (!loaded_) return current;
-  return StatePart{loaded_->stored, loaded_->encoded, current}.restored();
+
+  // Otherwise an entry that is erased and later added again would get its unknown fields back.
+  loaded_->stored = StatePart{loaded_->stored, loaded_->encoded, current}.restored();
+  loaded_->encoded = std::move(current);
+  return loaded_->stored;
 }
 
 // It does not recurse, since a field of the type Term can be of any depth.

@@ -4,6 +4,7 @@
 #include <mutex>
 
 #include "worker/child/child_strand.h"
+#include "worker/server/server_record.h"
 #include "worker/threads/inline_worker_pool.h"
 
 namespace supervisorring {
@@ -21,7 +22,8 @@ std::optional<Term> trial_load(const WorkerRegistry& registry, const SupervisedC
                             .held = true,
                             .child = child,
                             .is_server = server_options(start).has_value()});
-  strand->push_urgent(child_event::Release{stored});
+  const auto record = strand->is_server() ? ServerRecord::from(stored) : std::nullopt;
+  strand->push_urgent(child_event::Release{record ? record->as_takeover() : stored});
   pool.run();
   std::optional<Term> reason;
   for (const ChildAction& action : strand->mailbox().take_actions())

@@ -13,6 +13,7 @@
 #include "worker/child/child_strand.h"
 #include "worker/rows/row_format.h"
 #include "worker/server/server_hints.h"
+#include "worker/server/takeover.h"
 
 namespace supervisorring {
 namespace {
@@ -68,6 +69,18 @@ void refuse_if_too_deep(const Term& saved) {
     throw GenServer::Exit{unsupported_term(*cause)};
 }
 
+// A module whose servers have only rows or timers saves such a state.
+bool is_empty_state(const Term& state) {
+  return state.is_atom("nil") || state.is_atom("undefined") || state.is_nil() ||
+         ((state.is_map() || state.is_tuple()) && state.size() == 0);
+}
+
+// An Actor without a state gives none until it has been given one.
+bool saves_nothing(GenServer& worker, bool had_state_before_load) {
+  return !had_state_before_load &&
+         (dynamic_cast<ActorBase*>(&worker) != nullptr || !worker.save_state());
+}
+
 int inner_depth(const Term& key) {
   int depth = 0;
   for (const Term* link = &key; server::is_inner(*link); link = &server::outer_key(*link)) ++depth;
@@ -104,19 +117,26 @@ void ServerLayer::activate(GenServer& worker, const std::optional<Term>& record,
                            const InitialRows& initial_rows) {
   phase_ = Phase::loading;
   staged_rows_.reset();
-  if (record) {
-    const ServerRecord parsed = record_to_load(*record);
-    const Term &version = parsed.version(), &state = parsed.state();
-    const bool has_version = version_in(current_state(worker)) != nullptr && state.is_map();
-    if (!has_version && version != integer(1))
-      throw GenServer::Exit{tuple(atom("bad_state"), tuple(atom("version"), version))};
-    if (version_in(state) != nullptr)
-      throw GenServer::Exit{tuple(atom("bad_state"), binary("__version__: the key is reserved"))};
-    unclaimed_ = state;
-    take_rows(*record);
-    worker.load_state(has_version ? with_version(state, version) : state);
-  }
+  if (record) load(worker, record_to_load(*record));
   run_activate(worker, initial_rows);
+}
+
+void ServerLayer::load(GenServer& worker, const ServerRecord& record) {
+  const Term &version = record.version(), &state = record.state();
+  const std::optional<Term> initial = worker.save_state();
+  const bool has_version = initial && version_in(*initial) != nullptr && state.is_map();
+  if (!has_version && version != integer(1))
+    throw GenServer::Exit{tuple(atom("bad_state"), tuple(atom("version"), version))};
+  if (version_in(state) != nullptr)
+    throw GenServer::Exit{tuple(atom("bad_state"), binary("__version__: the key is reserved"))};
+
+  unclaimed_ = state;
+  take_rows(record.term());
+  takes_over_ = record.is_takeover();
+  worker.load_state(has_version ? with_version(state, version) : state);
+  if (std::exchange(takes_over_, false) && !is_empty_state(state) &&
+      saves_nothing(worker, initial.has_value()))
+    throw GenServer::Exit{tuple(atom("bad_state"), binary(takeover::kSavesNothing))};
 }
 
 void ServerLayer::take_rows(const Term& record) {

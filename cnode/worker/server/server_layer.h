@@ -20,6 +20,7 @@
 #include "worker/rows/staged_rows.h"
 #include "worker/server/call_format.h"
 #include "worker/server/message_table.h"
+#include "worker/server/server_record.h"
 #include "worker/server/server_reports.h"
 
 namespace supervisorring {
@@ -58,6 +59,8 @@ class ServerLayer {
   void finish_setup(GenServer&);
   // Takes all but the state of a later record, whose state the worker has already.
   void take_rows(const Term& record);
+  // The worker is loading the state of a module (takeover.h).
+  bool takes_over() const { return takes_over_; }
   bool has_stepped() const { return has_stepped_; }
   static Term state_in(const Term& record);
   // Returns {Version, State} for a record, or for a result of save_state().
@@ -174,6 +177,7 @@ class ServerLayer {
   };
 
   Term current_state(GenServer&);
+  void load(GenServer&, const ServerRecord&);
   void run_activate(GenServer&, const InitialRows&);
   void report_activation(const Term& loaded);
   void report_own_rows(std::size_t total_bytes);
@@ -197,6 +201,7 @@ class ServerLayer {
   int idle_crashes_ = 0;
   Posts posts_ = Posts::held;
   Stored stored_ = Stored::nothing;
+  bool takes_over_ = false;
   bool has_stepped_ = false;
   bool activation_has_changed_ = false;  // and no step has followed
   // The activation has changed rows, which only a step can save. So nothing else that it has done

@@ -14,7 +14,7 @@ struct RecordField {
   static constexpr std::size_t kFormat = 1, kVersion = 2, kState = 3, kHorizon = 4, kEntries = 5,
                                kSideRows = 6;
 };
-constexpr const char *kRecordTag = "$server", *kRowsMark = "$rows";
+constexpr const char *kRecordTag = "$server", *kRowsMark = "$rows", *kTakeoverMark = "$takeover";
 
 Term format_term(ServerRecord::Format format) { return integer(static_cast<int>(format)); }
 
@@ -65,6 +65,17 @@ Term ServerRecord::term(const Term& side_rows) const {
   return Term::tuple(std::move(fields));
 }
 
+Term ServerRecord::as_takeover() const {
+  const Term& entries = term_[RecordField::kEntries];
+  if (!entries.is_map()) return term_;
+
+  std::vector<Term::Pair> pairs(entries.pairs().begin(), entries.pairs().end());
+  pairs.emplace_back(atom(kTakeoverMark), Term());
+  std::vector<Term> fields(term_.elements().begin(), term_.elements().end());
+  fields[RecordField::kEntries] = Term::map(std::move(pairs));
+  return Term::tuple(std::move(fields));
+}
+
 ServerRecord::Encoded ServerRecord::encode(Format format, const Snapshot& snapshot,
                                            BytesView requests) {
   // The arity follows the version byte and SMALL_TUPLE_EXT, and has to count the appended fields.
@@ -106,6 +117,8 @@ const Term* ServerRecord::mark(const char* key) const {
 
 bool ServerRecord::is_deleted() const { return mark(kDeletedMark) != nullptr; }
 
+bool ServerRecord::is_takeover() const { return mark(kTakeoverMark) != nullptr; }
+
 std::size_t ServerRecord::own_row_bytes() const {
   const Term* const found = mark(kRowsMark);
   try {
@@ -118,7 +131,8 @@ SavedRequests ServerRecord::requests() const {
   for (const auto& [key, entry] : term_[RecordField::kEntries].pairs()) {
     if (key.is_atom(kDeletedMark)) requests.is_deleted = true;
     else if (key.is_atom(kRowsMark)) requests.own_row_bytes = size_in_mark(entry);
-    else requests.entries.emplace_back(key, RequestEntry::from(entry));
+    else if (!key.is_atom(kTakeoverMark))
+      requests.entries.emplace_back(key, RequestEntry::from(entry));
   }
   return requests;
 }

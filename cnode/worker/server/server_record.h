@@ -58,6 +58,9 @@ class ServerRecord {
   static std::optional<ServerRecord> from(const Term&);
   // On its way to a C++ instance, a record has the list of its side rows in it.
   Term term(const Term& side_rows = {}) const;
+  // On that way, it can also be marked as a takeover (takeover.h). The mark is never stored.
+  Term as_takeover() const;
+  bool is_takeover() const;
 
   struct Encoded {
     Term record;        // a binary

@@ -30,8 +30,11 @@ defmodule TwinShop do
     shop = valid(seed)
     first = fn change -> update_in(shop.items, &List.update_at(&1, 0, change)) end
 
+    # Beside all declared fields, an unknown one would be kept.
+    renamed = %{name: "Ann", admin?: false, phone: term(1)}
+
     flaws = [
-      {put_in(shop.owners[0][:phone], term(1)), "owners[0].phone: "},
+      {put_in(shop.owners[0], renamed), "owners[0].phone: "},
       {put_in(shop.owners[0][:__struct__], URI), "owners[0].__struct__: "},
       {put_in(shop.owners[0].name, nil), "owners[0].name: "},
       {first.(&Map.put(&1, "note", term(1))), ~s(items[0][<<"note">>]: )},

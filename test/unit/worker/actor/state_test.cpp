@@ -38,6 +38,22 @@ TEST(StoredForm, ALossNamesItsPath) {
             "[1].b: it would be dropped, since the C++ type lacks it");
 }
 
+// A release that had only added a field could not be rolled back.
+TEST(StoredForm, AFieldOfALaterReleaseLastsAsLongAsItsStruct) {
+  const auto form = detail::StoredForm::of_state(T("#{a => #{1 => {#{n => 1, x => 2}}}, y => 3}"),
+                                                 T("#{a => #{1 => {#{n => 1}}}}"));
+  ASSERT_TRUE(form);
+  const Term changed = T("#{a => #{1 => {#{n => 5}}}}");
+  EXPECT_EQ(form->restore(changed), T("#{a => #{1 => {#{n => 5, x => 2}}}, y => 3}"));
+  EXPECT_EQ(form->restore(T("#{a => #{}}")), T("#{a => #{}, y => 3}"));
+  EXPECT_EQ(form->restore(changed), T("#{a => #{1 => {#{n => 5}}}, y => 3}"));
+}
+
+TEST(StoredForm, AnUnknownFieldIsRefusedInAListOrIfItMayBeARenamedOne) {
+  EXPECT_FALSE(detail::StoredForm::of_state(T("[#{n => 1, x => 2}]"), T("[#{n => 1}]")));
+  EXPECT_FALSE(detail::StoredForm::of_state(T("#{count => 7}"), T("#{value => 0}")));
+}
+
 TEST(StoredForm, TheSignOfAZeroIsAChange) {
   EXPECT_FALSE(detail::is_identical(T("#{a => [{0.0}]}"), T("#{a => [{-0.0}]}")));
 }

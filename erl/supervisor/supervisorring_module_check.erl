@@ -12,6 +12,7 @@
 -define(FIRST_PAUSE_MS, 10).
 -define(LONGEST_PAUSE_MS, 250).
 -define(RECHECK_MS, 1000).
+-define(LOAD_PAUSE_MS, 50).
 
 -type need() :: {server, module()} | {child, module(), supervisorring:id()}.
 
@@ -23,18 +24,42 @@ start(Sup, #{members := Members} = Flags) ->
         false -> ok
     end;
 start(Sup, Flags) ->
-    Missing = missing_server(Sup, Flags),
+    Server = case is_loading() of
+                 true -> unknown;
+                 false -> missing_server(Sup, Flags)
+             end,
     Top = self(),
     _ = spawn(fun() ->
         Monitor = monitor(process, Top),
-        try await_children(Sup, Missing, Monitor, ?FIRST_PAUSE_MS)
-        catch _:_SupervisorOrApplicationHasStopped -> ok
+        try
+            Missing = case Server of
+                          unknown -> await_classes(Monitor), missing_server(Sup, Flags);
+                          _ -> Server
+                      end,
+            await_children(Sup, Missing, Monitor, ?FIRST_PAUSE_MS)
+        catch
+            _:_SupervisorOrApplicationHasStopped -> ok
         end
     end),
     ok.
 
 may_own(Nodes) when is_list(Nodes) -> lists:member(node(), Nodes);
 may_own(Kind) -> Kind =/= native.
+
+%% The C++ classes are unknown until their libraries have been loaded.
+-spec is_loading() -> boolean().
+is_loading() ->
+    try supervisorring_inputs:request(has_class, [undefined]) =:= loading
+    catch _:_NoProgram -> false
+    end.
+
+-spec await_classes(reference()) -> ok.
+await_classes(Monitor) ->
+    pause(Monitor, ?LOAD_PAUSE_MS),
+    case is_loading() of
+        true -> await_classes(Monitor);
+        false -> ok
+    end.
 
 -spec missing_server(supervisorring:sup(), Flags :: term()) -> [need()].
 missing_server(Sup, #{on_demand := Module}) ->

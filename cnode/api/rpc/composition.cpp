@@ -279,10 +279,9 @@ void Composition::Impl::define_functions() {
       "supervisorring", "has_class", 1,
       [&all](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
         // A supervisor's start asks this, and must not wait for a slow load.
-        const bool is_loading =
-            all.native.remote() != nullptr && !all.native.remote()->knows_classes();
-        done(Term::boolean(is_loading ||
-                           (arguments[0].is_atom() && all.workers.has(arguments[0].atom_name()))));
+        if (all.native.remote() != nullptr && !all.native.remote()->knows_classes())
+          return done(atom("loading"));
+        done(Term::boolean(arguments[0].is_atom() && all.workers.has(arguments[0].atom_name())));
       },
       Callers::operators);
   node.define_function(

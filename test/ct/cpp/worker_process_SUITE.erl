@@ -19,7 +19,8 @@ all() ->
      an_activation_without_a_culprit_is_quarantined, a_quarantine_bars_only_the_class,
      a_runaway_among_servers_is_ended, a_runaway_beside_a_plain_child_is_named,
      a_class_with_its_own_process_harms_no_other, a_slow_load_delays_only_cpp,
-     a_stopped_worker_process_stops_no_member, the_worker_process_ends_with_the_port_program].
+     a_class_is_missed_after_a_slow_load, a_stopped_worker_process_stops_no_member,
+     the_worker_process_ends_with_the_port_program].
 
 init_per_suite(Config) ->
     [{workers, cpp_workers:compile("test/ct/workers/deadly_worker.cpp", ["-g"])} | Config].
@@ -201,6 +202,19 @@ a_slow_load_delays_only_cpp(Config) ->
         ok = file:delete(Gate),
         ?assertEqual([1, 1], [call(Sup, 1, add) || Sup <- [pool, twin]]),
         ?assertMatch(#{verdict := ok}, health())
+    end).
+
+a_class_is_missed_after_a_slow_load(Config) ->
+    Gate = filename:join(ring_cluster:dir(), "gate"),
+    ok = file:write_file(Gate, <<>>),
+    true = os:putenv("DEADLY_WORKER_GATE", Gate),
+    Beam = try member(Config) after os:unsetenv("DEADLY_WORKER_GATE") end,
+    server_kit:supervise(Beam, [{name, misspelled}, {on_demand, deadlx}]),
+    ok = file:delete(Gate),
+
+    in(Beam, fun() ->
+        Causes = fun() -> [Cause || #{cause := Cause} <- maps:get(problems, health())] end,
+        eventually(Causes, [missing_code], ?MS)
     end).
 
 %% That is what a breakpoint does. A silent port program is replaced after a second.

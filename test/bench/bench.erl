@@ -43,7 +43,8 @@ main() ->
         ++ bench_store:rows() ++ bench_actors:rows() ++ bench_postgres:rows() ++ bench_rows:rows()
         ++ bench_quorum:rows() ++ bench_handlers:rows() ++ bench_timers:rows()
         ++ bench_isolation:rows() ++ bench_lives:rows() ++ bench_children:rows()
-        ++ bench_import:rows() ++ bench_starts:rows() ++ bench_distance:rows(),
+        ++ bench_import:rows() ++ bench_starts:rows() ++ bench_distance:rows()
+        ++ bench_workers:rows(),
     Wanted = string:lexemes(os:getenv("BENCH_ROWS", ""), " "),
     try
         [Row(Dir) || {Name, Row} <- Rows, Wanted =:= [] orelse lists:member(Name, Wanted)]

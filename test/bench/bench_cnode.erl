@@ -8,6 +8,9 @@
 -module(bench_cnode).
 
 -export([rows/0, init/1]).
+-export([by_id/1, rate/3, supervise/3, start_children/4]).
+
+-type call() :: fun((Id :: term(), Request :: term()) -> term()).
 
 -define(CHILDREN, 16).
 -define(TIMEOUT_MS, 60000).
@@ -64,6 +67,7 @@ calls(Dir, Caller, Other) ->
             Caller, InCpp, [{"1 ms of computing, 8 callers", computing, 8}]),
     bench:kill(ByHand).
 
+-spec by_id(atom()) -> call().
 by_id(Sup) -> fun(Id, Request) -> supervisorring:call(Sup, Id, Request, ?TIMEOUT_MS) end.
 
 by_address(To) -> fun(_Id, Request) -> gen_server:call(To, Request, ?TIMEOUT_MS) end.
@@ -87,6 +91,7 @@ compare(Title, Node, Contenders, Loads) ->
     bench_quorum:compare(Title, [Label || {Label, _, _} <- Loads], Contenders, Measure).
 
 %% Each caller has a child of its own, where there are children.
+-spec rate(call(), small | computing | binary | floats | maps, pos_integer()) -> float().
 rate(Call, Kind, Callers) ->
     Self = self(),
     Ms = list_to_integer(os:getenv("BENCH_MS", "500")),
@@ -195,6 +200,7 @@ resident_bytes(OsPid) ->
 
 %% Nodes and children
 
+-spec supervise([node()], atom(), all | native | [node()]) -> [true].
 supervise(Nodes, Sup, Members) ->
     Options = [{name, Sup}, {members, Members}, {max_restarts, 100000}],
     Start = fun() -> {ok, Pid} = supervisorring:start_link(Options), unlink(Pid) end,
@@ -222,6 +228,7 @@ spawn_program(Path, Arguments) ->
 
 start_beam() -> bench_member:start_beam(#{name => peer:random_name("beam")}).
 
+-spec start_children(node(), atom(), module(), [integer()]) -> ok.
 start_children(Member, Sup, Module, Ids) ->
     Start = fun(Own) ->
         fun() -> [{ok, _} = supervisorring:start_child(Sup, spec(Module, Id)) || Id <- Own], ok end

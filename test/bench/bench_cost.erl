@@ -1,7 +1,7 @@
 %% What the nodes of a contender spend on an operation. For bench_quorum.erl.
 %%
-%% The figures are sums over the BEAMs and their port programs. Unlike a rate, they depend little on
-%% what else the machine does.
+%% The figures are sums over the BEAMs and their programs, which are the port programs and the
+%% worker processes. Unlike a rate, they depend little on what else the machine does.
 -module(bench_cost).
 
 -export([labels/0, per_operation/2, memory/1]).

@@ -18,7 +18,7 @@
 
 -export([rows/0, compare/4, report/4, rounds/0, rate/3, transpose/1]).
 -export([releases/0, ring/4, beam/1, start/4, await_ready/3, on/3, nodes_of/1, ids/2, stop/1]).
--export([await_owners/2, ms/1]).
+-export([await_owners/2, ms/1, rate_and_cost/4]).
 
 -import(bench, [scaled/1, scaled/2]).
 
@@ -218,7 +218,10 @@ rounds() -> hd(option("BENCH_ROUNDS", "5")).
 %% A round has the figures of each contender.
 report(Title, Labels, Contenders, Rounds) ->
     Medians = [lists:map(fun bench:median/1, transpose(Own)) || Own <- transpose(Rounds)],
-    io:format("~s; medians of ~b~n", [Title, length(Rounds)]),
+    case Rounds of
+        [_] -> io:format("~s~n", [Title]);
+        _ -> io:format("~s; medians of ~b~n", [Title, length(Rounds)])
+    end,
     print("", [Name || {Name, _} <- Contenders]),
     lists:zipwith(fun print_figures/2, Labels, transpose(Medians)).
 
@@ -242,6 +245,8 @@ transpose(Rows) -> [[hd(Row) || Row <- Rows] | transpose([tl(Row) || Row <- Rows
 -spec rate(member(), Servers :: list(), Callers :: pos_integer()) -> float().
 rate(Member, Servers, Callers) -> element(2, load(Member, Servers, Callers, update)).
 
+-spec rate_and_cost([member(), ...], Servers :: list(), pos_integer(), update | rewrite) ->
+          [number()].
 rate_and_cost([First | _] = Members, Servers, Callers, Request) ->
     Run = fun() -> load(First, Servers, Callers, Request) end,
     bench_cost:per_operation(nodes_of(Members), Run).
@@ -263,10 +268,11 @@ ids(Count, Bytes) -> [{Number, Bytes} || Number <- lists:seq(1, Count)].
 
 releases() ->
     Own = #{ebin => os:getenv("BENCH_EBIN"), app => os:getenv("BENCH_APPLICATION"),
-            program => os:getenv("BENCH_RINGNODE")},
+            program => os:getenv("BENCH_RINGNODE"), engine => os:getenv("BENCH_ENGINE")},
     [{"this release", Own}
      | [{"earlier", #{ebin => Ebin, app => Ebin ++ "/supervisorring.app",
-                      program => Root ++ "/priv/ringnode"}}
+                      program => Root ++ "/priv/ringnode",
+                      engine => os:getenv("BENCH_EARLIER_ENGINE")}}
         || Root <- [os:getenv("EARLIER", "")], Root =/= "",
            Ebin <- [Root ++ "/_build/default/lib/supervisorring/ebin"]]].
 
@@ -292,10 +298,9 @@ beam(#{ebin := Ebin} = Release) ->
     {Peer, Node}.
 
 start({_, Node} = Member, Dir, #{app := App, program := Program}, Settings) ->
-    All = [{partitions, quorum}, {cluster_size, 3}, {program, Program}, {log_level, warning},
-           {data_dir, filename:join(Dir, Node)}, {sync, proplists:get_bool(sync, Settings)}
-           | proplists:delete(sync, Settings)],
-    on(Member, start, [App, All]).
+    Defaults = #{partitions => quorum, cluster_size => 3, program => Program, log_level => warning,
+                 data_dir => filename:join(Dir, Node), sync => false},
+    on(Member, start, [App, maps:to_list(maps:merge(Defaults, proplists:to_map(Settings)))]).
 
 nodes_of(Members) -> [Node || {_, Node} <- Members].
 

@@ -45,8 +45,13 @@ start_application(AppFile, Settings) ->
     {ok, _} = application:ensure_all_started(supervisorring),
     ok.
 
+%% A member with workers has C++ servers.
 start_supervisor(Name) ->
-    {ok, Sup} = supervisorring_plain:start_link([{name, Name}, {on_demand, ?MODULE},
+    Module = case application:get_env(supervisorring, workers, []) of
+                 [] -> ?MODULE;
+                 [_] -> cpp_engine
+             end,
+    {ok, Sup} = supervisorring_plain:start_link([{name, Name}, {on_demand, Module},
                                                  {passivate_after, infinity}]),
     unlink(Sup).
 
@@ -138,8 +143,15 @@ stop_load({Began, Callers}) ->
 
 now_us() -> erlang:monotonic_time(microsecond).
 
+%% Returns the BEAM, followed by its port program and its worker processes. Asking for the status
+%% would add to the costs that are measured.
 -spec os_pids() -> [string()].
-os_pids() -> [os:getpid(), integer_to_list(maps:get(os_pid, supervisorring_port:program()))].
+os_pids() ->
+    Programs = [integer_to_list(OsPid)
+                || Port <- erlang:ports(), {name, Path} <- [erlang:port_info(Port, name)],
+                   string:find(Path, "ringnode") =/= nomatch,
+                   {os_pid, OsPid} <- [erlang:port_info(Port, os_pid)]],
+    [os:getpid() | Programs].
 
 %% Returns the MiB that are resident now, from which peak/0 starts.
 -spec reset_peak() -> float().

@@ -60,7 +60,7 @@ await_share(Children) ->
     _ = [bench:await(fun() -> Runs(Id) end, 10, 60000) || Id <- Own],
     max(1, length(Own)).
 
-%% Returns the CPU time of this BEAM and its port program in microseconds, and the packets sent.
+%% Returns the CPU time of this BEAM and its programs in microseconds, and the packets sent.
 -spec usage() -> [number()].
 usage() ->
     OsPids = case whereis(supervisorring_port) of

@@ -5,7 +5,7 @@ build=$(cd "$1" && pwd)
 shift
 
 beam_rows="calls cnode actor_reads actor_saves pooler database growth checkpoints rows"
-beam_rows="$beam_rows handlers saves synced megabyte moves bystander fill"
+beam_rows="$beam_rows beside cpp_saves faults handlers saves synced megabyte moves bystander fill"
 beam_rows="$beam_rows rewritten transfers idle timers pending isolation starts"
 beam_rows="$beam_rows first receipts undue supervisors waiting thirty children import distance"
 rows=${*:-native $beam_rows}
@@ -42,6 +42,13 @@ if wanted distance; then
   "${CXX:-g++}" -std=c++20 -Wall -Wextra -fPIC -shared slow_sync.cpp -o "$dir/slow_sync.so"
 fi
 
+# A release loads only workers that were compiled with its own headers. The flags are CMake's.
+if [ -n "${EARLIER:-}" ] && { wanted beside || wanted cpp_saves; }; then
+  ../../scripts/cached "${CXX:-g++}" -std=c++20 -O2 -DNDEBUG -fPIC -I"$EARLIER/cnode/include" \
+    -c bench_engine.cpp -o "$dir/earlier_engine.o"
+  "${CXX:-g++}" -shared "$dir/earlier_engine.o" -o "$dir/earlier_engine.so"
+fi
+
 # The application loads the modules of this list when it starts, as a built one does.
 modules=$(basename -a -s .erl ../../erl/*/*.erl | sed "s/.*/'&'/" | paste -s -d ,)
 sed "s/{modules, \[\]}/{modules, [$modules]}/" ../../erl/supervisorring.app.src >"$dir/ring.app"
@@ -51,6 +58,7 @@ export BENCH_RINGNODE="$build/cnode/program/cli/ringnode" BENCH_SLOW_SYNC="$dir/
 export BENCH_WORKERS="$build/cnode/examples/libcounter.so"
 export BENCH_ACTORS="$build/test/bench/bench_actors"
 export BENCH_ENGINE="$build/test/bench/libbench_engine.so"
+export BENCH_EARLIER_ENGINE="$dir/earlier_engine.so"
 export BENCH_BY_HAND="$build/test/bench/bench_by_hand"
 
 # A limit of 0 stands for none.

@@ -6,7 +6,7 @@
 set -euo pipefail
 
 export BENCH_SCALE=100 BENCH_ROUNDS=1 BENCH_MS=100 BENCH_DELAY_MS=2 BENCH_UPDATES=1
-export BENCH_ACTIVE=100 BENCH_STORED=1000 BENCH_CHILDREN=500
+export BENCH_ACTIVE=100 BENCH_STORED=1000 BENCH_CHILDREN=500 BENCH_FAULTS=3
 unset EARLIER BENCH_PARTS
 # Most of the time goes to starting BEAMs, which is cheaper with few threads that do not spin.
 export ERL_FLAGS="+S 1 +SDio 2 +P 32768 +Q 4096 +sbwt none +sbwtdcpu none +sbwtdio none"

@@ -153,6 +153,8 @@ sr_chaos_test(chaos_lasting chaos LONG NEEDS clients WITH CLASS=lasting SEED=5 S
 sr_chaos_test(chaos_lasting_more chaos EXTRA NEEDS clients WITH CLASS=lasting SEED=7 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_supervisor chaos LONG WITH CLASS=supervisor SEED=1 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_supervisor_more chaos EXTRA WITH CLASS=supervisor SEED=3 SEEDS=4 JOBS=2)
+sr_chaos_test(chaos_crashes chaos LONG WITH CLASS=crashes SEED=4 SEEDS=2 JOBS=2)
+sr_chaos_test(chaos_crashes_more chaos EXTRA WITH CLASS=crashes SEED=6 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_newcomers chaos LONG WITH CLASS=newcomers SEED=1 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_newcomers_more chaos EXTRA WITH CLASS=newcomers SEED=3 SEEDS=6 JOBS=2)
 sr_chaos_test(chaos_isolation chaos LONG WITH CLASS=isolation SEED=1)

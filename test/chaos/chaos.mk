@@ -1,9 +1,9 @@
 # Real nodes under faults, with a checker of their history. test/chaos/README.md lists the options.
 
-.PHONY: chaos chaos-client chaos-kills deploys test-chaos test-deploys test-upgrade
+.PHONY: chaos chaos-client chaos-crashes chaos-kills deploys test-chaos test-deploys test-upgrade
 
 # A checkout that BUILT names is tested as it is.
-chaos chaos-kills deploys test-chaos test-deploys test-upgrade: $(if $(BUILT),,erl)
+chaos chaos-crashes chaos-kills deploys test-chaos test-deploys test-upgrade: $(if $(BUILT),,erl)
 
 chaos: $(if $(filter lasting,$(CLASS)),chaos-client)
 test-chaos: chaos-client
@@ -12,6 +12,9 @@ chaos-client: configure-tests
 
 chaos: ## inject faults into real nodes, with fresh seeds
 	@JOBS=$(JOBS) test/chaos/run.sh chaos
+
+chaos-crashes: ## let C++ code crash and loop, with fresh seeds
+	@CLASS=crashes SEEDS=$(or $(SEEDS),$(if $(SEED),1,30)) JOBS=$(JOBS) test/chaos/run.sh chaos
 
 # Calls to children on demand, with each store. `make test-all` runs three kills.
 chaos-kills: ## kill members under calls to servers

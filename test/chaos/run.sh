@@ -120,6 +120,11 @@ case ${1:-} in
       cli newcomers "$built" "$workers"
       exit
     fi
+    if [ "${CLASS:-}" = crashes ]; then
+      workers=$(compile_workers "$built" crashes)
+      cli crashes "$built" "$workers"
+      exit
+    fi
     require_store chaos
     CHAOS_CLIENT=$(realpath -m "${BUILD:-$root/_build/release}/test/chaos_client")
     export CHAOS_CLIENT

@@ -4,8 +4,12 @@ defmodule Chaos.CLI do
   alias Chaos.Deploys.{Platform, Release}
   alias Chaos.Scenarios
 
-  # These classes have a plan, a driver and a judge of their own.
-  @classes %{"supervisor" => Chaos.Supervisor, "newcomers" => Chaos.Newcomers}
+  # These classes have a plan and a driver of their own, and a simpler judge.
+  @classes %{
+    "supervisor" => Chaos.Supervisor,
+    "newcomers" => Chaos.Newcomers,
+    "crashes" => Chaos.Crashes
+  }
 
   def main(["chaos", checkout, workers]) do
     build = %{checkout: checkout, workers: workers}
@@ -130,6 +134,7 @@ defmodule Chaos.CLI do
     end
   end
 
+  defp part("crashes", Judge), do: Chaos.Newcomers.Judge
   defp part(class, name), do: Module.concat(@classes[class], name)
 
   defp run_class(class, plan) do

@@ -38,7 +38,7 @@ defmodule Chaos.Newcomers.Driver do
     excused = if Plan.lossy?(round), do: moved, else: []
 
     for {id, value} <- call_all(caller, :get), id not in excused do
-      own = for {^id, way, reply} <- replies, do: {way, reply}
+      own = for {^id, way, reply} <- replies, is_integer(reply), do: {way, reply}
       Journal.record(:counter, id: id, from: base, to: value, replies: own, round: round)
     end
   end

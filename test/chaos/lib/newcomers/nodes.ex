@@ -11,7 +11,8 @@ defmodule Chaos.Newcomers.Nodes do
 
   defp beam(plan, member, mistake) do
     settings = apply_mistake([data_dir: "data/#{member}"] ++ configuration(plan), mistake)
-    File.write!("data/#{member}.boot", :erlang.term_to_binary(settings))
+    supervisors = Map.get(plan, :supervisors, [{Counters, App.ids()}])
+    File.write!("data/#{member}.boot", :erlang.term_to_binary({settings, supervisors}))
     File.touch!("dns/#{Member.node_name(member)}")
 
     paths = [
@@ -42,13 +43,15 @@ defmodule Chaos.Newcomers.Nodes do
       name: Member.node_name(member),
       data_dir: "data/#{member}",
       join: Member.node_name(hd(plan.residents)),
-      supervisor: "Counters",
       workers: plan.build.workers
     ]
 
+    supervisors =
+      for name <- Map.get(plan, :c_supervisors, [Counters]), do: {:supervisor, inspect(name)}
+
     [
       "#{plan.build.checkout}/priv/ringnode",
-      "run" | OptionParser.to_argv(apply_mistake(flags, mistake))
+      "run" | OptionParser.to_argv(apply_mistake(flags ++ supervisors, mistake))
     ]
   end
 

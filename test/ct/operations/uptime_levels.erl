@@ -9,6 +9,7 @@ read(#{a := A, b := B, client := Client, x := #{os_pid := CNode}} = Ring) ->
              || {Name, Beam} <- [{a, A}, {b, B}, {client, Client}]]
         ++ [{program_a, Program(A) ++ of_member(A, "a")},
             {program_b, Program(B) ++ of_member(A, "b")},
+            {workers_a, of_workers(A)}, {workers_b, of_workers(B)},
             {x, of_process(integer_to_list(CNode)) ++ of_member(A, "x")}]
         ++ [{database, of_database(Server)} || #{database := Server} <- [Ring]],
     maps:from_list([{{Where, What}, Amount} || {Where, Levels} <- Parts, {What, Amount} <- Levels]).
@@ -35,6 +36,11 @@ of_process(OsPid) ->
     [{{bytes, resident}, 1024 * list_to_integer(KiB)}
      | [{What, length(element(2, file:list_dir("/proc/" ++ OsPid ++ Folder)))}
         || {What, Folder} <- [{descriptors, "/fd"}, {threads, "/task"}]]].
+
+%% The members have one worker process each.
+of_workers(Beam) ->
+    #{workers := #{os_pids := [OsPid]}} = ring_cluster:in(Beam, fun supervisorring:status/0),
+    of_process(integer_to_list(OsPid)).
 
 of_member(Beam, Name) ->
     Node = ring_cluster:node_name(Name),

@@ -204,6 +204,11 @@ std::string metrics_text(const Term& status) {
       MetricType::Counter)
       .metric.push_back(metric({}, MetricType::Counter, number(status, "states_dropped")));
 
+  const Term* const workers = status.find("workers");
+  add("supervisorring_worker_crashes_total", "Crashes of the C++ worker processes beside a BEAM",
+      MetricType::Counter)
+      .metric.push_back(metric({}, MetricType::Counter, workers ? number(*workers, "crashes") : 0));
+
   const Term* const copy = status.find("catching_up");
   const bool copies = copy != nullptr && copy->is_map();
   add("supervisorring_catching_up", "1: the node lacks data, and is not ready", MetricType::Gauge)

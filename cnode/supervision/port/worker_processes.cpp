@@ -216,6 +216,7 @@ void WorkerProcesses::handle_gone(ProcessContext& context, Group& gone, const st
       for (const RpcDone& done : std::exchange(reloads_, {})) done(error_answer(binary(text)));
   } else if (before == Phase::up) {
     context.log(LogLevel::error, text + ", and no callback is to blame; its children restart");
+    ++crashes_;
     gone.short_lives = now - gone.since < kShortWorkerLife ? gone.short_lives + 1 : 0;
   }
 
@@ -273,6 +274,7 @@ void WorkerProcesses::handle_event(ProcessContext& context, Group& sender, const
 
 void WorkerProcesses::handle_fault(ProcessContext& context, Group& faulted,
                                    const CodeFault& fault) {
+  ++crashes_;
   faulted.phase = Phase::ending;
   faulted.since = context.time().now;
   if (fault.cause == CodeFault::Cause::first_start || fault.cause == CodeFault::Cause::other)
@@ -362,11 +364,13 @@ Term WorkerProcesses::status() const {
   std::vector<Term> os_pids;
   std::string error;
   for (const auto& [key, each] : groups_) {
-    if (each.port.is_pid()) os_pids.push_back(integer(each.os_pid));
+    if (each.port.is_pid())
+      os_pids.insert(key.is_nil() ? os_pids.begin() : os_pids.end(), integer(each.os_pid));
     if (error.empty()) error = each.error;
   }
   return Term::map({{atom("loading"), Term::boolean(!has_loaded_)},
                     {atom("error"), binary(error)},
+                    {atom("crashes"), integer(crashes_)},
                     {atom("os_pids"), Term::list(std::move(os_pids))}});
 }
 

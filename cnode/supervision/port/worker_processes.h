@@ -50,7 +50,8 @@ class WorkerProcesses final : public RemoteWorkers {
   void time_is(std::chrono::microseconds correction, std::chrono::microseconds doubt);
   // Replaces all processes. `done` gets ok or {error, Text} when the new shared one has loaded.
   void reload(ProcessContext&, RpcDone done);
-  // Returns #{loading => boolean(), error => binary(), os_pids => [integer()]}.
+  // Returns #{loading => boolean(), error => binary(), crashes => integer(), os_pids => [Pid]},
+  // with the shared process first.
   Term status() const;
 
   // ---- as RemoteWorkers ------------------------------------------------------------------------
@@ -125,6 +126,7 @@ class WorkerProcesses final : public RemoteWorkers {
   Term warnings_;                         // that the libraries have caused last
   std::vector<Term::Pair> known_stacks_;  // texts by addresses, the oldest first
   Durations calls_of_ended_;
+  std::int64_t crashes_ = 0;
 };
 
 }  // namespace supervisorring

@@ -178,7 +178,8 @@ a_class_with_its_own_process_harms_no_other(Config) ->
         ?assertMatch({exit, {cpp_fault, _}}, call(risky, 1, segfault)),
 
         Apart = call(risky, 1, os_pid),
-        ?assertEqual(lists:sort([call(pool, 1, os_pid), Apart]), lists:sort(os_pids())),
+        ?assertEqual([call(pool, 1, os_pid), Apart], os_pids()),
+        ?assertMatch(#{workers := #{crashes := 1}}, supervisorring:status()),
         ?assertEqual(Shared, call(pool, 1, os_pid)),
         ?assertMatch({exit, {cpp_fault, _}}, call(pool, 1, segfault)),
         ?assertEqual([Apart, 2], [call(risky, 1, Request) || Request <- [os_pid, add]])

@@ -113,6 +113,7 @@ class HealthAssessment {
   void check_limits(const StatusPart& supervisor);
   void check_failures(const StatusPart& supervisor);
   void check_servers(const StatusPart& supervisor);
+  bool is_stuck_in_worker_process(const std::string& server) const;
   void check_messages(const StatusPart& supervisor);
   void check_deliveries(const StatusPart& supervisor);
   void check_workers();
@@ -390,8 +391,16 @@ void HealthAssessment::check_servers(const StatusPart& supervisor) {
           "backlog",
           phrase::count(servers["backlogged"].number(), "server", "servers") + " cannot keep up",
           detail);
-    suggest("explain", {name, load["id"].text()});
+    const bool can_be_ended = state == "stuck" && is_stuck_in_worker_process(server);
+    suggest(can_be_ended ? "terminate" : "explain", {name, load["id"].text()});
   }
+}
+
+bool HealthAssessment::is_stuck_in_worker_process(const std::string& server) const {
+  return !status_["workers"]["os_pids"].items().empty() &&
+         std::ranges::any_of(status_["stuck"].items(), [&](const StatusPart& child) {
+           return to_text(child["id"].term, 300) + " of " + child["supervisor"].name() == server;
+         });
 }
 
 void HealthAssessment::check_messages(const StatusPart& supervisor) {

@@ -140,6 +140,9 @@ a_runaway_among_servers_is_ended(Config) ->
         1 = call(pool, bystander, add),
         Before = call(pool, 1, os_pid),
         spin(pool, 1),
+        Advises = fun() -> [true || #{command := Command} <- maps:get(problems, health()),
+                                    string:find(Command, " terminate ") =/= nomatch] end,
+        eventually(Advises, [true], ?MS),
         ?assertEqual(ok, 'Elixir.Supervisorring':remove_child(pool, 1)),
 
         eventually(fun() -> is_gone(Before) end, true, ?MS),

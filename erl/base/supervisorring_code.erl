@@ -2,7 +2,7 @@
 %% long as they do not compile. erlang:function_exported/3 takes such a module for an empty one.
 -module(supervisorring_code).
 
--export([exports/3, may_export/3, is_loaded/1, is_callable/3, await/1]).
+-export([exports/3, may_export/3, is_loaded/1, is_callable/3, is_server/1, await/1]).
 -export([is_missing/1, is_mended/1, is_mended/3]).
 
 %% A compiler in this VM loads the module itself. The file of any other has to be searched for in
@@ -34,6 +34,10 @@ is_loaded(Module) -> code:ensure_loaded(Module) =:= {module, Module}.
 -spec is_callable(module(), atom(), arity()) -> boolean().
 is_callable(Module, Function, Arity) ->
     is_loaded(Module) andalso erlang:function_exported(Module, Function, Arity).
+
+%% The name of a missing C++ class may also be that of an unrelated module, as `counters' is.
+-spec is_server(module()) -> boolean().
+is_server(Module) -> is_callable(Module, init, 1) orelse is_callable(Module, handle_call, 3).
 
 %% Returns when the module is loaded.
 -spec await(module()) -> ok.

@@ -32,6 +32,8 @@ load(Module, Version, Saved) -> supervisorring_structs:complete(current(Module, 
 %% Release 0.4 added no defaults, so an activate/2 that was written for it may look for the gaps.
 -spec load_for_activation(module(), Version :: pos_integer(), Saved :: term()) -> term().
 load_for_activation(Module, Version, Saved) ->
+    _ = supervisorring_code:is_server(Module) orelse error(undef),
+
     {Loaded, Added} = supervisorring_structs:complete_and_list(current(Module, Version, Saved)),
     _ = [supervisorring_once:log({new_fields, Module, Struct, Fields}, warning,
                                  "a saved ~tp lacks the fields ~0tp, which get their defaults "

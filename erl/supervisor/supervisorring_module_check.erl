@@ -120,7 +120,7 @@ pause(Monitor, Ms) ->
 %% A child that runs nowhere must not keep a whole cluster from getting ready.
 -spec is_missing(supervisorring:sup(), need()) -> boolean().
 is_missing(_Sup, {server, Module}) ->
-    try not supervisorring_code:is_callable(Module, init, 1) andalso
+    try not supervisorring_code:is_server(Module) andalso
             supervisorring_inputs:request(has_class, [Module]) =/= true
     catch _:_NoProgram -> false
     end;

@@ -137,7 +137,8 @@
 %% def handle_continue(:load_prices, cart), do: {:noreply, %{cart | prices: %{ticket: 25}}}
 %% '''
 %% After `init/1' or `activate/2', it counts as a part of the activation for `tell/3' and
-%% `schedule/3'.
+%% `schedule/3'. After a saved message or timer, it counts as a part of that handler: they are saved
+%% together, and if it crashes, the message is retried from the state before it.
 
 -callback activate(id(), State :: term()) -> started().
 %% Turns the saved state into the state of the running process. Subscribe, start helper processes

@@ -336,7 +336,7 @@ handle_with_code(Job, #handler{module = Module, child = Child} = Before) ->
 
 callback(Job, Handler) ->
     try
-        {Replies, State, Action} = result(element(1, Job), invoke(Job, Handler)),
+        {Replies, State, Action} = outcome(Job, Handler),
         {Step, Changed} = step(State, Handler),
         Then = case supervisorring_context:returned(Replies) of
                    deleted -> deleted;
@@ -349,6 +349,22 @@ callback(Job, Handler) ->
     catch
         exit:{bad_return_value, _} = Reason -> terminate({stop, Reason, []}, Job, Handler);
         Class:Reason:Stack -> terminate({Class, Reason, Stack}, Job, Handler)
+    end.
+
+outcome({saved, _} = Job, Handler) -> continued(result(cast, invoke(Job, Handler)), Handler);
+outcome(Job, Handler) -> result(element(1, Job), invoke(Job, Handler)).
+
+%% A saved message and its continuations are one step. So it is tried again if any of them fails,
+%% and still counts once.
+continued({[], State, Action}, Handler) ->
+    case {next(Action), supervisorring_context:returned([])} of
+        {continue, kept} ->
+            %% The state cannot be upgraded in the middle of a step.
+            check_version(Handler),
+            supervisorring_rows:begin_continuation(),
+            continued(outcome(Action, Handler#handler{state = State}), Handler);
+        _ ->
+            {[done], State, Action}
     end.
 
 invoke({call, From, Message}, #handler{child = Child} = Handler) ->
@@ -393,7 +409,6 @@ span(Function, Args, #handler{module = Module, child = {Sup, Id}, state = State}
             returned(Module, Function, Args ++ [State])
     end.
 
-result(saved, Result) -> setelement(1, result(cast, Result), [done]);
 result(call, {reply, Reply, State}) -> {[Reply], State, infinity};
 result(call, {reply, Reply, State, Action} = All) -> {[Reply], State, action(Action, All)};
 result(call, {stop, Reason, Reply, State}) -> {[Reply], State, {stop, Reason}};

@@ -6,7 +6,7 @@
 %% cnode/worker/rows/ are the same for a C++ server, and have the rules.
 -module(supervisorring_rows).
 
--export([open/3, begin_activation/0, close/0, take_change/0, dry_run/2]).
+-export([open/3, begin_activation/0, begin_continuation/0, close/0, take_change/0, dry_run/2]).
 -export([put/3, get/3, delete/2, range/2, delete_range/2]).
 
 -type collection() :: supervisorring_row_format:collection().
@@ -44,6 +44,12 @@ open(Module, Version, Host) -> set(#rows{module = Module, version = Version, hos
 %% It may move a whole state into rows, so only the limit on all rows applies.
 -spec begin_activation() -> ok.
 begin_activation() -> set((erlang:get(?MODULE))#rows{exempt_bytes = infinity}).
+
+%% It shares its step with the callbacks before it, but has the limit of a callback to itself.
+-spec begin_continuation() -> ok.
+begin_continuation() ->
+    Rows = erlang:get(?MODULE),
+    set(Rows#rows{exempt_bytes = Rows#rows.edited_bytes}).
 
 %% A crash report would show the edits.
 -spec close() -> ok.

@@ -25,7 +25,7 @@ groups() ->
              a_removed_server_still_tells, a_sender_that_cannot_start_is_not_removed,
              a_dead_letter_is_retried_or_dropped, a_twin_takes_over_from_a_backup, format_1_loads,
              a_repeat_counts_once, an_activation_posts_with_the_first_write,
-             an_activation_leaves_a_timer_its_time],
+             an_activation_leaves_a_timer_its_time, a_message_is_done_after_its_continuations],
     [{embedded, Cases ++ [a_full_backlog_fails_the_sender, bad_input_is_named,
                           an_activation_revives_no_deleted_server,
                           suspects_leave_room_for_calls]},
@@ -78,6 +78,28 @@ a_failed_handler_sends_nothing(Config) ->
         run(Id, [{tell, Id, [{digit, 3}]}]),
         eventually(fun() -> [maps:get(name, Entry, none) || Entry <- list(Id)] end, [kept]),
         ?assertEqual(3, run(Id, []))
+    end).
+
+%% A timer or message was done when its handler had returned {continue, _}, so a failure of the
+%% continuation lost it.
+a_message_is_done_after_its_continuations(Config) ->
+    each(Config, [erlang], lasting, fun({Sup, _} = Id) ->
+        Row = {row, {put, notes, 1, first}},
+        Steps = [{digit, 1}, Row, {continue, [{digit, 2}, {continue, [{expect, 712}]}]}],
+        Target = new_id(Sup),
+        run(Id, [{retried, 2, 1, {schedule, name, Steps}}, {retried, 2, 1, {tell, Target, Steps}}]),
+        Kinds = fun() -> [Kind || #{kind := Kind} <- list(Id) ++ list(Target)] end,
+        eventually(Kinds, [dead, dead]),
+        Read = fun(Each) ->
+            {run(Each, []), supervisorring:call(Sup, Each, {rows, [{get, notes, 1}]}, 30000)}
+        end,
+        ?assertEqual([{0, [none]}, {0, [none]}], lists:map(Read, [Id, Target])),
+
+        [run(Each, [{add, 7}]) || Each <- [Id, Target]],
+        [ok = supervisorring_messages:retry(Sup, Each, Number)
+         || Each <- [Id, Target], #{number := Number} <- list(Each)],
+        eventually(Kinds, []),
+        ?assertEqual([{712, [first]}, {712, [first]}], lists:map(Read, [Id, Target]))
     end).
 
 %% Restoring the sender brings back a message that has arrived.

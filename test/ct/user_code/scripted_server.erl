@@ -42,6 +42,8 @@ handle_cast({run, Steps}, State) -> handle_continue(Steps, State).
 handle_info({run, Steps}, State) -> handle_continue(Steps, State);
 handle_info(timeout, State) -> {noreply, step({add, 100}, State)}.
 
+handle_continue([{continue, Steps}], State) -> {noreply, State, {continue, Steps}};
+handle_continue([Step | [_ | _] = Steps], State) -> handle_continue(Steps, step(Step, State));
 handle_continue(Steps, State) -> {noreply, lists:foldl(fun step/2, State, Steps)}.
 
 step({add, Amount}, #{count := Count} = State) -> State#{count := Count + Amount};

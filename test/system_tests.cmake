@@ -81,7 +81,7 @@ set(portable_suites ${main_suites} data_dir port quarantine)
 # It uses /dev/fd, which Linux has only through /proc.
 list(REMOVE_ITEM portable_suites commands)
 set(suites_on_otp_29 bystanders calls_in_moves checkpoint one_member server_habits)
-set(extra_suites_on_otp_29 guest membership server)
+set(extra_suites_on_otp_29 guest membership server server_oracle)
 
 file(GLOB suites CONFIGURE_DEPENDS ct/*/*_SUITE.erl)
 list(TRANSFORM suites REPLACE ".*/(.*)_SUITE.erl" "\\1")

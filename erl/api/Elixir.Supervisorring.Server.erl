@@ -75,7 +75,10 @@
 -type id() :: supervisorring:id().
 %% The id of a server, which is unique in its supervisor.
 
--type action() :: timeout() | hibernate | {continue, term()}.
+-type action() :: timeout() | hibernate | {continue, term()}
+                | {timeout | hibernate, timeout(), Message :: term()}
+                | {timeout | hibernate, integer() | infinity, Message :: term(),
+                   {abs, boolean()} | [{abs, boolean()}]}.
 %% What the server does after a callback, as in a `GenServer'.
 
 -type started() :: {ok, State :: term()} | {ok, State :: term(), action()}

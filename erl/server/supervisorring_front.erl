@@ -435,8 +435,8 @@ event(delayed, #server{item = #call{request = Request, deadline = Known} = Item}
 
     %% The wait for the module must not count as the time that a handler takes.
     event(skipped, Server#server{phase = {other, none, now_us()}, queue = Queue});
-event(timed_out, #server{phase = idle} = Server) -> enqueue({info, timeout}, Server);
-event(timed_out, Server) -> Server.
+event({timed_out, Message}, #server{phase = idle} = Server) -> enqueue({info, Message}, Server);
+event({timed_out, _Message}, Server) -> Server.
 
 next(Next, #server{ledger = Ledger, effects = Effects, host = Host} = Server) ->
     supervisorring_host:count_step(Host),

@@ -21,6 +21,10 @@
              | {saved, supervisorring_message_table:job()}.
 -type question() :: get_state | get_status | {replace_state, fun((term()) -> term())}
                   | {code_change, OldVersion :: term(), Extra :: term()}.
+%% The callback that runs before anything that is queued. `at_once' is a timeout of 0 ms.
+-type continuation() :: {continue | at_once, term()}.
+%% What an idle handler waits for, besides its next job.
+-type waiting() :: timeout() | hibernate | {timer, supervisorring_deadline:t(), Message :: term()}.
 -type next() :: idle | continue | deleted | {stop, Reason :: term()}.
 %% It is about to exit: after a failure that it has logged, with a state that its module cannot
 %% load, or before its job, because the module has been reloaded.
@@ -28,7 +32,8 @@
 %% The server gets these as {?MODULE, Handler, Event}.
 -type event() :: {activated, changed | unchanged, supervisorring_ledger:change(), next()}
                | {step, supervisorring_ledger:step(), [Reply :: term()], next()}
-               | {message, Number :: non_neg_integer()} | skipped | timed_out | delayed
+               | {message, Number :: non_neg_integer()} | skipped | delayed
+               | {timed_out, Message :: term()}
                | {post, Alias :: reference(), supervisorring_message_table:post()}
                | {view_rows, Alias :: reference(), supervisorring_row_format:query()}
                | {store_failed, Alias :: reference(), Why :: term()}
@@ -37,7 +42,7 @@
                | {inner_call, Expires :: supervisorring_requests:time()}
                | {inner_reply, supervisorring_inner_replies:receipt()}
                | {metadata, logger:metadata()}.
--export_type([start/0, job/0, ending/0, event/0]).
+-export_type([start/0, job/0, continuation/0, ending/0, event/0]).
 
 -record(handler, {server :: pid(),
                   module :: module(),
@@ -51,12 +56,14 @@
                   state :: term(),
                   reported :: term(), % the dump that the server has
                   metadata = #{} :: logger:metadata(), % likewise
-                  timeout = infinity :: timeout() | hibernate, % from the last callback
-                  stopped_by = {other, []} :: job() | {continue | other, term()},
+                  timeout = infinity :: waiting(), % from the last callback
+                  stopped_by = {other, []} :: job() | continuation() | {other, term()},
                   mailbox = supervisorring_mailbox:new() :: supervisorring_mailbox:mailbox(),
                   is_watched = false :: boolean()}).
 
 -define(SAVED, supervisorring_saved_state).
+-define(IS_CONTINUATION(Job), (element(1, Job) =:= continue orelse element(1, Job) =:= at_once)).
+-define(LONGEST_RECEIVE_MS, 4294967295).
 
 %% For the server
 
@@ -230,9 +237,12 @@ with_rows(Rows, Snapshot) -> {with_rows, Rows, Snapshot}.
 
 %% Jobs
 
--spec loop(timeout() | hibernate, #handler{}) -> no_return().
+-spec loop(waiting(), #handler{}) -> no_return().
 loop(hibernate, Handler) ->
     proc_lib:hibernate(?MODULE, loop, [infinity, Handler]);
+loop({timer, Deadline, _Message} = Timer, Handler) ->
+    Left = supervisorring_deadline:left(Deadline),
+    wait(supervisorring_hibernation:first_wait(), Left, Timer, Handler);
 loop(Timeout, Handler) ->
     wait(supervisorring_hibernation:first_wait(), Timeout, Timeout, Handler).
 
@@ -241,7 +251,7 @@ wait(hibernate, infinity, _Timeout, Handler) ->
     loop(hibernate, Handler);
 wait(hibernate, Left, Timeout, Handler) ->
     garbage_collect(),
-    wait(Left, Left, Timeout, Handler);
+    wait(min(Left, ?LONGEST_RECEIVE_MS), Left, Timeout, Handler);
 wait(Ms, Left, Timeout, #handler{module = Module, child = Child} = Handler) ->
     receive
         {?MODULE, {run, Job, Callers, Meta}} ->
@@ -262,11 +272,16 @@ wait(Ms, Left, Timeout, #handler{module = Module, child = Child} = Handler) ->
                  pass_on(Message, Handler))
     after min(Ms, Left) ->
         case Left of
-            _ when Left =< Ms -> report(timed_out, Handler), loop(infinity, Handler);
+            _ when Left =< Ms ->
+                report({timed_out, timeout_message(Timeout)}, Handler),
+                loop(infinity, Handler);
             infinity -> wait(supervisorring_hibernation:further_wait(Ms), Left, Timeout, Handler);
             _ -> wait(supervisorring_hibernation:further_wait(Ms), Left - Ms, Timeout, Handler)
         end
     end.
+
+timeout_message({timer, _Deadline, Message}) -> Message;
+timeout_message(_Ms) -> timeout.
 
 %% A plain message has no known sender. Tests written for 0.6 rely on its running for the last
 %% caller, whose request has usually caused it. They do so for a cast by pid too. But one from
@@ -325,12 +340,12 @@ handle_after_wait(Job, Handler) ->
 
 handle_with_code(Job, #handler{module = Module, child = Child} = Before) ->
     case current(Before) of
-        outdated when element(1, Job) =:= continue ->
+        outdated when ?IS_CONTINUATION(Job) ->
             terminate({stop, {version_changed, Module}, []}, Job, Before);
         outdated ->
             supervisorring_server_log:reloaded(Module, Child),
             finish(outdated, {shutdown, code_change}, Before);
-        Handler when element(1, Job) =:= continue -> callback(Job, Handler);
+        Handler when ?IS_CONTINUATION(Job) -> callback(Job, Handler);
         Handler -> callback(Job, expose(Handler))
     end.
 
@@ -379,8 +394,10 @@ invoke({call, From, Message}, #handler{child = Child} = Handler) ->
 invoke({cast, Request}, #handler{child = Child} = Handler) ->
     supervisorring_context:open(Child, message),
     span(handle_cast, [Request], Handler);
-invoke({info, Message}, #handler{module = Module, child = {_, Id} = Child} = Handler) ->
+invoke({info, Message}, #handler{child = Child} = Handler) ->
     supervisorring_context:open(Child, message),
+    invoke({at_once, Message}, Handler);
+invoke({at_once, Message}, #handler{module = Module, child = {_, Id}} = Handler) ->
     case supervisorring_code:exports(Module, handle_info, 2) of
         true ->
             span(handle_info, [Message], Handler);
@@ -420,16 +437,36 @@ result(_, Other) -> exit({bad_return_value, Other}).
 action({continue, _} = Action, _Result) -> Action;
 action(Action, _Result)
   when is_integer(Action), Action >= 0; Action =:= infinity; Action =:= hibernate -> Action;
+%% These came with OTP 28. A handler with a timer only collects its garbage, and does that anyway.
+action({How, Time, Message}, Result) -> action({How, Time, Message, []}, Result);
+action({How, Time, Message, Options}, Result) when How =:= timeout; How =:= hibernate ->
+    case {Time, time_base(Options, relative)} of
+        {_, invalid} -> exit({bad_return_value, Result});
+        {infinity, _} when How =:= hibernate -> hibernate;
+        {infinity, _} -> infinity;
+        {0, relative} -> {at_once, Message};
+        %% The clock is rounded down, and a timer must not fire early.
+        {_, relative} when is_integer(Time), Time > 0 ->
+            {timer, supervisorring_deadline:from_timeout(Time + 1), Message};
+        {_, absolute} when is_integer(Time) -> {timer, Time, Message};
+        _ -> exit({bad_return_value, Result})
+    end;
 action(_Action, Result) -> exit({bad_return_value, Result}).
 
-next({continue, _}) -> continue;
+time_base([], Base) -> Base;
+time_base([{abs, true} | Options], _Base) -> time_base(Options, absolute);
+time_base([{abs, false} | Options], _Base) -> time_base(Options, relative);
+time_base({abs, _} = Option, Base) -> time_base([Option], Base);
+time_base(_Other, _Base) -> invalid.
+
+next(Action) when ?IS_CONTINUATION(Action) -> continue;
 next({stop, _} = Stop) -> Stop;
 next(deleted) -> deleted;
 next(_Timeout) -> idle.
 
 %% What a callback has sent to itself is queued before the caller can send its next request.
-go_on({continue, Argument}, Event, Handler) ->
-    handle({continue, Argument}, report_step(Event, Handler));
+go_on(Action, Event, Handler) when ?IS_CONTINUATION(Action) ->
+    handle(Action, report_step(Event, Handler));
 go_on(Action, Event, Before) ->
     {New, Mailbox} = supervisorring_mailbox:collect(Before#handler.mailbox),
     [supervisorring_host:note_own_cast(Own, Before#handler.host) || {'$gen_cast', Own} <- New],
@@ -521,7 +558,7 @@ read(_Question, #handler{state = State}) ->
 
 %% Ending. A cause is {Class, Reason, Stack}, with the class `stop' if nothing was raised.
 
--spec terminate({atom(), term(), list()}, job() | {continue | other, term()}, #handler{}) ->
+-spec terminate({atom(), term(), list()}, job() | continuation() | {other, term()}, #handler{}) ->
           no_return().
 terminate(Cause, Job, #handler{child = Child} = Handler) ->
     supervisorring_context:open(Child, unsaved),

@@ -11,7 +11,8 @@
          saved_failure/3, reloaded/2, refused_state/2]).
 
 -type child() :: supervisorring:child_name().
--type job() :: supervisorring_handler:job() | {continue, term()} | {other, term()}.
+-type job() :: supervisorring_handler:job() | supervisorring_handler:continuation()
+             | {other, term()}.
 
 -define(MAX_REPORTED_BYTES, 16384).
 -define(MAX_PARTS, 32).

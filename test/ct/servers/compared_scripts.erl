@@ -30,8 +30,20 @@ system_calls(beam) ->
 rare_operations(portable) ->
     [{call, {run, steps(portable), {stop_and_reply, pick(reasons())}}}];
 rare_operations(beam) ->
-    [{call, no_such_request}, {timeout, {run, steps(portable), {action, pick([0, 1])}}}
+    [{call, no_such_request}, {timeout, {run, steps(portable), {action, timeout_action()}}}
      | rare_operations(portable)].
+
+timeout_action() ->
+    Now = erlang:monotonic_time(millisecond),
+    pick([0, 1 | of_otp_28([{timeout, 1, timeout}, {hibernate, 1, timeout, []},
+                            {timeout, Now, timeout, {abs, true}}])]).
+
+%% The real gen_server takes these actions only from that release on.
+of_otp_28(Choices) ->
+    case list_to_integer(erlang:system_info(otp_release)) >= 28 of
+        true -> Choices;
+        false -> []
+    end.
 
 run(Dialect, Depth) ->
     Steps = steps(Dialect),
@@ -41,12 +53,17 @@ run(Dialect, Depth) ->
             Lost = [{send_self, {run, [{add, 1}], return}} || Dialect =:= beam],
             {run, [Step || Step <- Steps, Step =/= answer] ++ Lost, pick(failures(Dialect))};
         stop -> {run, Steps, {stop, pick(reasons())}};
-        _ when Dialect =:= beam -> {run, Steps, pick([return, throw, {action, hibernate}])};
+        _ when Dialect =:= beam ->
+            Never = [{timeout, infinity, never}, {hibernate, 600000, never}],
+            Actions = [{action, Action} || Action <- [hibernate | of_otp_28(Never)]],
+            {run, Steps, pick([return, throw | Actions])};
         _ -> {run, Steps, return}
     end.
 
 nest(Dialect, Steps, Depth) ->
-    case pick([send_self, cast_self | [Kind || Dialect =:= beam, Kind <- [task, continue]]]) of
+    OfBeam = [task, continue | of_otp_28([at_once])],
+    case pick([send_self, cast_self | [Kind || Dialect =:= beam, Kind <- OfBeam]]) of
+        at_once -> {run, Steps, {action, {timeout, 0, run(Dialect, Depth)}}};
         continue -> {run, Steps, {action, {continue, run(Dialect, Depth)}}};
         Kind -> {run, Steps ++ [{Kind, run(Dialect, Depth)}], return}
     end.

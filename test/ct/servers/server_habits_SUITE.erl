@@ -10,7 +10,7 @@
 all() ->
     [messages_to_itself_keep_their_order, a_flushed_message_is_not_handled,
      a_call_receives_a_message_that_waits, its_name_is_itself, its_pid_can_be_handed_out,
-     init_subscribes_again_after_a_crash].
+     init_subscribes_again_after_a_crash, a_timeout_can_have_a_message].
 
 init_per_suite(Config) ->
     Mark = ring_cluster:mark(),
@@ -78,6 +78,29 @@ init_subscribes_again_after_a_crash(Config) ->
         run(fun() -> ok end),
         [Pid ! published || Pid <- pg:get_members(habits_server, self())],
         ?assertEqual([], handled_before(published))
+    end).
+
+%% These actions of OTP 28 crashed the server.
+a_timeout_can_have_a_message(Config) ->
+    on(Config, fun() ->
+        Began = erlang:monotonic_time(millisecond),
+        run({return, {timeout, 50, relative}}),
+        ?assertEqual([], handled_before(relative)),
+        ?assert(erlang:monotonic_time(millisecond) >= Began + 50),
+        run({return, {hibernate, Began + 100, absolute, [{abs, true}]}}),
+        ?assertEqual([], handled_before(absolute)),
+        ?assert(erlang:monotonic_time(millisecond) >= Began + 100),
+
+        %% Any request cancels a timeout, but one of 0 ms precedes all that is queued.
+        Own = run(fun erlang:self/0),
+        ok = sys:suspend(Own),
+        _ = [gen_server:send_request(Own, {return, Action})
+             || Action <- [{timeout, 1, cancelled}, {timeout, 0, first}, {timeout, 50, last}]],
+        ok = sys:resume(Own),
+        ?assertEqual([first], handled_before(last)),
+
+        [?assertExit({{bad_return_value, _}, _}, run({return, Bad}))
+         || Bad <- [{timeout, -1, early}, {timeout, 1, late, [soon]}, {wait, 1, late}]]
     end).
 
 on(Config, Fun) -> ring_cluster:in(proplists:get_value(member, Config), Fun).

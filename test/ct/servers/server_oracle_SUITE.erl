@@ -29,11 +29,19 @@ init_per_suite(Config) ->
     [server_kit:supervise(Beam, [{name, Sup}, {on_demand, Module}, {max_restarts, 1000}])
      || {Sup, Module} <- [{module, compared_server}, {class, compared_worker},
                           {test_worker, in_test_worker}]],
+    Root = ring_cluster:root(),
     in(Beam, fun() ->
+        add_elixir(code:ensure_loaded('Elixir.Task'), Root),
         [logger:remove_handler(Handler) || Handler <- logger:get_handler_ids()],
         ok = logger:add_handler(?MODULE, ?MODULE, #{level => error})
     end),
     [{beam, Beam}, {mark, Mark} | Config].
+
+%% The scripts use Elixir's tasks, and the newer OTP cannot load the system's Elixir.
+add_elixir({error, _}, Root) ->
+    true = code:add_patha(filename:join(Root, "_build/otp/elixir/lib/elixir/lib/elixir/ebin"));
+add_elixir({module, _}, _Root) ->
+    true.
 
 end_per_suite(Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
 

@@ -10,7 +10,9 @@ init(Observer) ->
     ok = pg:join(?MODULE, Observer, self()),
     {ok, Observer}.
 
--spec handle_call(fun(() -> Reply), gen_server:from(), pid()) -> {reply, Reply, pid()}.
+-spec handle_call(fun(() -> term()) | {return, Action}, gen_server:from(), pid()) ->
+          {reply, term(), pid()} | {reply, ok, pid(), Action}.
+handle_call({return, Action}, _From, Observer) -> {reply, ok, Observer, Action};
 handle_call(Fun, _From, Observer) -> {reply, Fun(), Observer}.
 
 -spec handle_cast(term(), pid()) -> {noreply, pid()}.

@@ -27,8 +27,15 @@
     term().
 %% Runs on all other nodes when the supervisor is stopped on a node.
 
+-callback handle_node_up(node(), State :: term()) -> {ok, State :: term()}.
+%% Runs after `on_node_up/3'. Each node has a state for this callback and `handle_node_down/2',
+%% which begins as `%{name: supervisor}'.
+
+-callback handle_node_down(node(), State :: term()) -> {ok, State :: term()}.
+%% Runs after `on_node_down/3'.
+
 -optional_callbacks([on_process_start/3, on_process_stop/3, on_node_up/3, on_node_down/3,
-                     on_node_terminate/4]).
+                     on_node_terminate/4, handle_node_up/2, handle_node_down/2]).
 
 %% @private
 -spec '__info__'(atom()) -> term().

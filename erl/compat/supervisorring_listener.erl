@@ -6,14 +6,14 @@
 %% node stops gracefully, `on_node_terminate' gets an empty list of statuses.
 -module(supervisorring_listener).
 
--export([start_link/1, tell/3, stop/2]).
--export([loop/1]).
+-export([start_link/2, tell/3, stop/2]).
+-export([loop/2]).
 
 %% A listener that hangs must not use up the node's memory.
 -define(MAX_EVENTS, 100000).
 
--spec start_link(module()) -> pid().
-start_link(Module) -> spawn_link(?MODULE, loop, [Module]).
+-spec start_link(module(), supervisorring:sup()) -> pid().
+start_link(Module, Sup) -> spawn_link(?MODULE, loop, [Module, #{name => Sup}]).
 
 %% Does not wait for the listener. A full queue drops the event.
 -spec tell(pid(), Callback :: atom(), Args :: [term()]) -> ok.
@@ -38,21 +38,36 @@ stop(Listeners, Ms) ->
         end
     end, Listeners).
 
--spec loop(module()) -> no_return().
-loop(Module) ->
+-spec loop(module(), State :: term()) -> no_return().
+loop(Module, State) ->
     receive
-        {?MODULE, stop} -> exit(shutdown);
-        {?MODULE, Callback, Args} -> call(Module, Callback, Args);
-        _Other -> ok
-    end,
-    ?MODULE:loop(Module).
+        {?MODULE, stop} ->
+            exit(shutdown);
+        {?MODULE, Callback, Args} ->
+            _ = call(Module, Callback, Args),
+            ?MODULE:loop(Module, call_with_state(Module, Callback, Args, State));
+        _Other ->
+            ?MODULE:loop(Module, State)
+    end.
+
+%% The legacy library's README has these two callbacks, although it never calls them.
+call_with_state(Module, on_node_up, [_Sup, Node, _Info], State) ->
+    next_state(call(Module, handle_node_up, [Node, State]), State);
+call_with_state(Module, on_node_down, [_Sup, Node, _Info], State) ->
+    next_state(call(Module, handle_node_down, [Node, State]), State);
+call_with_state(_Module, _Callback, _Args, State) ->
+    State.
+
+next_state({ok, State}, _Before) -> State;
+next_state(_Other, Before) -> Before.
 
 %% Callbacks are optional, and one that raises does not end the process.
 call(Module, Callback, Args) ->
     try
-        _ = [apply(Module, Callback, Args)
-             || supervisorring_code:exports(Module, Callback, length(Args))],
-        ok
+        case supervisorring_code:exports(Module, Callback, length(Args)) of
+            true -> apply(Module, Callback, Args);
+            false -> ok
+        end
     catch
         Class:Reason:Stack ->
             logger:error("supervisorring: the listener ~tp:~tp failed: ~tp",

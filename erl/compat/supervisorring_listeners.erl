@@ -38,7 +38,7 @@ init({Sup, Listeners}) ->
     process_flag(trap_exit, true),
     ok = supervisorring_ring_events:subscribe(),
     {ok, #state{sup = Sup, hidden = nodes(hidden),
-                listeners = [supervisorring_listener:start_link(Module)
+                listeners = [supervisorring_listener:start_link(Module, Sup)
                              || Module <- Listeners, is_there(Module)]}}.
 
 is_there(Module) ->

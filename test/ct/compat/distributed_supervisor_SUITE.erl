@@ -408,7 +408,9 @@ one_listener_hears_of_each_node(_Config) ->
     eventually(fun() -> Heard(on_node_up) end, [{?SUP, Node, [{node_type, visible}]}], ?SETTLE_MS),
     ring_cluster:stop_beam(Third),
     eventually(fun() -> [Down || {_, Down, _} <- Heard(on_node_down)] end, [Node], ?SETTLE_MS),
-    ?assertEqual(1, length(Heard(on_node_up))).
+    eventually(fun() -> Heard(handle_node_down) end, [{Node, #{name => ?SUP, last_up => Node}}],
+               ?SETTLE_MS),
+    ?assertEqual({1, [Node]}, {length(Heard(on_node_up)), Heard(handle_node_up)}).
 
 %% ---- what the cases share -----------------------------------------------------------------------
 

@@ -13,7 +13,7 @@
 -module(supervisorring_emitter).
 
 -export([span/1, handoff/2, handoff_killed/2, state_dropped/3, child_failed/4, server/3, status/1]).
--export([callback/2, dead_letter/1, is_loaded/0]).
+-export([server_span/3, dead_letter/1, is_loaded/0]).
 
 %% The events of one span share this metadata.
 -spec span(Metadata :: map()) -> map().
@@ -65,20 +65,21 @@ dead_letter(#{message := Bytes} = Metadata) ->
     Message = try binary_to_term(Bytes) catch error:badarg -> Bytes end,
     execute([supervisorring, server, dead_letter], #{count => 1}, Metadata#{message := Message}).
 
-%% Spans a callback of a server on demand.
--spec callback(Metadata :: map(), Run :: fun(() -> Result)) -> Result when Result :: term().
-callback(Given, Run) ->
+%% Spans user code in a server on demand. `callback' is for the `handle_' callbacks.
+-spec server_span(callback | init | activate | after_save, Metadata :: map(),
+                  Run :: fun(() -> Result)) -> Result when Result :: term().
+server_span(Span, Given, Run) ->
     Metadata = span(Given),
     Start = erlang:monotonic_time(),
-    execute([supervisorring, server, callback, start],
+    execute([supervisorring, server, Span, start],
             #{monotonic_time => Start, system_time => erlang:system_time()}, Metadata),
     try Run() of
         Result ->
-            execute([supervisorring, server, callback, stop], since(Start), Metadata),
+            execute([supervisorring, server, Span, stop], since(Start), Metadata),
             Result
     catch
         Class:Why:Stack ->
-            execute([supervisorring, server, callback, exception], since(Start),
+            execute([supervisorring, server, Span, exception], since(Start),
                     failed(Class, Why, Stack, Metadata)),
             erlang:raise(Class, Why, Stack)
     end.

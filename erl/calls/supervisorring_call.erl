@@ -260,9 +260,13 @@ find(#request{sup = Sup} = Request) ->
     case supervisorring_on_demand:is(Sup, left(Request)) of
         true ->
             Find = fun() -> find_on_demand(Request) end,
-            supervisorring_callers:while_activating({Sup, Request#request.id}, Find);
+            Cause = {supervisorring_callers:own(), meta_of(Request#request.what)},
+            supervisorring_callers:while_activating({Sup, Request#request.id}, Cause, Find);
         false -> find_at_owner(Request)
     end.
+
+meta_of({call, Message}) -> supervisorring_envelope:meta(Message);
+meta_of({_, Cast}) -> element(1, supervisorring_meta:unwrap_cast(Cast)).
 
 find_on_demand(#request{what = {How, _}} = Before) ->
     Request = Before#request{guess = over},

@@ -3,10 +3,11 @@
 %%
 %% A call has them in its envelope. Casts and activations have no room for them, since any kind of
 %% node may get those. So their senders leave a note in a table, which serves only that request.
+%% The note for an activation also has the request's meta.
 -module(supervisorring_callers).
 
 -export([new/0, own/0, adopt/1]).
--export([note_cast/2, take_cast/2, while_activating/2, of_activation/1]).
+-export([note_cast/2, take_cast/2, while_activating/3, of_activation/1]).
 
 %% Nobody takes the note of a cast to another node or to a C++ server, so a full table is emptied.
 -define(MAX_NOTES, 16384).
@@ -15,7 +16,8 @@
 %% Hashing a large binary would take far longer than sending it.
 -define(MAX_HASHED_BYTES, 1024).
 
-%% Creates the table of {{Digest, Sequence}, Callers}.
+%% Creates the table of {{Digest, Sequence}, Note}. A note has the callers of a cast, or is
+%% {Waiter, Cause} for an activation.
 -spec new() -> ok.
 new() ->
     ?MODULE = ets:new(?MODULE, [named_table, public, ordered_set, {write_concurrency, true},
@@ -40,7 +42,7 @@ adopt(Callers) ->
 
 -spec note_cast(supervisorring:child_name(), Request :: term()) -> ok.
 note_cast(Server, Request) ->
-    _ = leave(digest_of_cast(Server, Request)),
+    _ = leave(digest_of_cast(Server, Request), own()),
     ok.
 
 %% Equal casts get their notes in the order in which those were left.
@@ -54,7 +56,7 @@ take_cast(Server, Request) ->
 take_oldest(Digest, Ended) ->
     case ets:next(?MODULE, {Digest, 0}) of
         {Digest, _} = Key ->
-            Callers = [Pid || {_, Noted} <- ets:take(?MODULE, Key), Pid <- Noted],
+            Callers = [Pid || {_, [_ | _] = Noted} <- ets:take(?MODULE, Key), Pid <- Noted],
             case lists:any(fun is_alive/1, Callers) of
                 true -> Callers;
                 false -> take_oldest(Digest, Callers)
@@ -72,28 +74,29 @@ digest_of_cast(Server, Request) ->
 %% Activations
 
 %% Runs a function that may activate the server.
--spec while_activating(supervisorring:child_name(), fun(() -> Result)) -> Result.
-while_activating(Server, Fun) ->
-    Key = leave(digest({activation, Server})),
+-spec while_activating(supervisorring:child_name(), {[pid()], supervisorring_meta:meta()},
+                       fun(() -> Result)) -> Result.
+while_activating(Server, Cause, Fun) ->
+    Key = leave(digest({activation, Server}), {self(), Cause}),
     try Fun()
     after remove(Key)
     end.
 
-%% Returns the callers of the process that has waited longest for the server.
--spec of_activation(supervisorring:child_name()) -> [pid()].
+%% Returns the callers and the meta of the request that has waited longest for the server.
+-spec of_activation(supervisorring:child_name()) -> {[pid()], supervisorring_meta:meta()}.
 of_activation(Server) ->
     Notes = try ets:match(?MODULE, {{digest({activation, Server}), '_'}, '$1'})
             catch error:badarg -> []
             end,
 
     %% A process that is killed leaves its note behind.
-    hd([Callers || [[Waiter | _] = Callers] <- Notes, is_alive(Waiter)] ++ [[]]).
+    hd([Cause || [{Waiter, Cause}] <- Notes, is_alive(Waiter)] ++ [{[], none}]).
 
 %% The table
 
-leave(Digest) ->
+leave(Digest, Note) ->
     Key = {Digest, erlang:unique_integer([positive, monotonic])},
-    try insert(ets:info(?MODULE, size), {Key, own()}) of
+    try insert(ets:info(?MODULE, size), {Key, Note}) of
         true -> Key
     catch
         error:badarg -> Key

@@ -51,7 +51,7 @@ call(Owner, Age, {Sup, Id} = Key, Request, Timeout) ->
 serve(Key, Request, Caller, Borrower, Timeout) ->
     Deadline = supervisorring_deadline:from_timeout(Timeout),
     Ticket = {activate, make_ref(), Borrower},
-    try gen_server:call(supervisorring_gate, {enter, Key, Ticket}, Timeout) of
+    try enter(Key, Ticket, supervisorring_envelope:meta(Request), Timeout) of
         {go, Pid} -> call_in_time(Caller, Pid, Request, Deadline);
         Way -> {unsent, Way}
     catch
@@ -59,6 +59,12 @@ serve(Key, Request, Caller, Borrower, Timeout) ->
     after
         gen_server:cast(supervisorring_gate, {leave, Key, Ticket})
     end.
+
+enter(Key, Ticket, none, Timeout) ->
+    gen_server:call(supervisorring_gate, {enter, Key, Ticket}, Timeout);
+enter(Key, Ticket, Meta, Timeout) ->
+    Enter = fun() -> enter(Key, Ticket, none, Timeout) end,
+    supervisorring_callers:while_activating(Key, {[], Meta}, Enter).
 
 %% A request that a partition has held back would run after the later ones of its caller. If only
 %% the clocks differ, the caller still waits, and makes the call itself.

@@ -4,7 +4,7 @@
 
 -include("../supervisorring.hrl").
 
--export([open/2, open_call/3, returned/1, take_events/0]).
+-export([open/2, open_call/3, note_inherited_meta/0, returned/1, take_events/0]).
 -export([inner_call/2, keyed_call/1, inner_reply/1, blocked/0]).
 -export([delete_if_own/1, passivate_if_own/1, post/1, after_save/1, is_saved/0, ask_front/2]).
 
@@ -18,13 +18,16 @@
                   deletes = false :: boolean(),
                   %% An activation and its continuations collect theirs, the newest first.
                   posts = staged :: staged | refused | [supervisorring_message_table:post()],
+                  %% The meta that an activation has of its request, and not from its own code.
+                  inherited = none :: supervisorring_meta:meta(),
                   effects = [] :: [supervisorring_effects:effect()]}).
 
 %% For the handler
 
 %% No write follows the code that runs as `unsaved', such as terminate/2.
 -spec open(child(), activation | message | deletion | unsaved) -> ok.
-open(Child, activation) -> set(#context{child = Child, posts = []});
+open(Child, activation) ->
+    set(#context{child = Child, posts = [], inherited = supervisorring_meta:own()});
 open(Child, message) -> set(#context{child = Child});
 open(Child, deletion) -> set(#context{child = Child, deletes = true});
 open(Child, unsaved) -> set(#context{child = Child, posts = refused}).
@@ -32,6 +35,16 @@ open(Child, unsaved) -> set(#context{child = Child, posts = refused}).
 -spec open_call(child(), request(), Blocked :: [child()]) -> ok.
 open_call(Child, Request, Blocked) ->
     set(#context{child = Child, request = Request, blocked = Blocked}).
+
+%% The user's code is about to run with the present meta.
+-spec note_inherited_meta() -> ok.
+note_inherited_meta() ->
+    case get(?HANDLER_KEY) of
+        #context{posts = Posts} = Context when is_list(Posts) ->
+            set(Context#context{inherited = supervisorring_meta:own()});
+        #context{} ->
+            ok
+    end.
 
 %% A continuation after the reply is no part of the call.
 -spec returned(Replies :: [term()]) -> deleted | kept.
@@ -115,18 +128,29 @@ passivate_if_own(Child) ->
 post(Post) ->
     case get(?HANDLER_KEY) of
         #context{posts = Posts} = Context when is_list(Posts), element(1, Post) =/= postpone ->
-            set(Context#context{posts = [Post | Posts]});
+            set(Context#context{posts = [of_activation(Post, Context) | Posts]});
         #context{posts = staged} ->
             ask_front(post, Post);
         _ ->
             no_handler
     end.
 
+%% Every activation sets such a timer again. With each request's meta, that would cost a write, and
+%% the timer would go on firing in the trace of whoever happened to come first.
+of_activation({schedule, Name, Message, First, Every, Notes} = Post, #context{inherited = Meta}) ->
+    case supervisorring_meta:in_notes(Notes) of
+        Meta -> {schedule, Name, Message, First, Every, maps:remove(meta, Notes)};
+        _ -> Post
+    end;
+of_activation(Post, _Context) ->
+    Post.
+
 -spec after_save(fun(() -> term())) -> ok.
 after_save(Fun) when is_function(Fun, 0) ->
     case get(?HANDLER_KEY) of
         #context{posts = Posts, effects = Effects} = Context when Posts =/= refused ->
-            Effect = {Fun, supervisorring_callers:own(), supervisorring_meta:own()},
+            Effect = {Fun, supervisorring_callers:own(), supervisorring_meta:own(),
+                      logger:get_process_metadata()},
             set(Context#context{effects = [Effect | Effects]});
         _ ->
             error({supervisorring, {not_in_a_handler, after_save},

@@ -4,7 +4,8 @@
 
 -export([new/0, stage/2, commit/2, take_due/2, count/1]).
 
--type effect() :: {fun(() -> term()), Callers :: [pid()], supervisorring_meta:meta()}.
+-type effect() :: {fun(() -> term()), Callers :: [pid()], supervisorring_meta:meta(),
+                   logger:metadata() | undefined}.
 -opaque effects() :: {Staged :: [effect()], NewestFirst :: [{Write :: integer(), [effect()]}]}.
 -export_type([effect/0, effects/0]).
 

@@ -42,6 +42,7 @@
                  item = none :: none | item(),
                  job = {other, activation} :: supervisorring_handler:job() | {other, term()},
                  callers :: [term()], % for whom the job runs
+                 meta :: supervisorring_meta:meta(), % of the job
                  ending = none :: none | supervisorring_handler:ending(),
                  metadata = #{} :: logger:metadata(),
                  effects = supervisorring_effects:new() :: supervisorring_effects:effects(),
@@ -75,19 +76,18 @@
 %% ServerLedger::kErasuresWait is the same.
 -define(ERASURES_WAIT_MS, 500).
 
-%% The activation works for the callers.
 -spec start_link(module(), PassivateAfter :: timeout(), supervisorring_host:host(),
-                 Callers :: [pid()]) -> {ok, pid()} | {error, term()}.
-start_link(Module, PassivateAfter, Host, Callers) ->
-    proc_lib:start_link(?MODULE, init, [self(), Module, PassivateAfter, Host, Callers]).
+                 supervisorring_handler:cause()) -> {ok, pid()} | {error, term()}.
+start_link(Module, PassivateAfter, Host, Cause) ->
+    proc_lib:start_link(?MODULE, init, [self(), Module, PassivateAfter, Host, Cause]).
 
 %% Sends a cast that brings its callers along. Only a server on this node understands it.
 -spec cast(pid(), Request :: term(), Callers :: [pid()]) -> ok.
 cast(Pid, Request, Callers) -> gen_server:cast(Pid, {?MODULE, Request, Callers}).
 
--spec init(Parent :: pid(), module(), timeout(), supervisorring_host:host(), Callers :: [pid()]) ->
-          no_return().
-init(Parent, Module, PassivateAfter, Host, Callers) ->
+-spec init(Parent :: pid(), module(), timeout(), supervisorring_host:host(),
+           supervisorring_handler:cause()) -> no_return().
+init(Parent, Module, PassivateAfter, Host, {Callers, Meta} = Cause) ->
     %% A handoff recognizes a server by this, and tools show the behaviour that users know.
     put('$initial_call', {supervisorring_server, init, 1}),
     Began = now_us(),
@@ -96,11 +96,11 @@ init(Parent, Module, PassivateAfter, Host, Callers) ->
     process_flag(trap_exit, true),
     _ = process_flag(min_heap_size, ?CALL_HEAP_WORDS),
     Child = supervisorring_host:child(Host),
-    Handler = ?HANDLER:start_link(Module, Host, Start, Callers),
+    Handler = ?HANDLER:start_link(Module, Host, Start, Cause),
     Idleness = supervisorring_idleness:new(Module, PassivateAfter),
     Server = await_activation(#server{module = Module, child = Child, parent = Parent, host = Host,
                                       handler = Handler, ledger = Ledger, alias = alias(),
-                                      idleness = Idleness, callers = Callers}),
+                                      idleness = Idleness, callers = Callers, meta = Meta}),
 
     proc_lib:init_ack({ok, self()}),
     supervisorring_emitter:server(activation, #{duration_us => now_us() - Began}, Child),
@@ -362,7 +362,7 @@ serve_dispatcher(From, Request, Envelope, #server{ledger = Before} = Server) ->
 run(Kind, From, Job, Callers, Meta, #server{handler = Handler} = Server) ->
     ?HANDLER:run(Handler, Job, Callers, Meta),
     Now = now_us(),
-    Running = Server#server{phase = {Kind, From, Now}, job = Job, callers = Callers},
+    Running = Server#server{phase = {Kind, From, Now}, job = Job, callers = Callers, meta = Meta},
     supervisorring_host:note_job(Kind, Server#server.host),
     case Kind of
         request -> used(Now, Running);
@@ -448,13 +448,13 @@ proceed(continue, Server) ->
 proceed(idle, #server{phase = {request, _, Began}, handler_us = Mean, load = Load} = Server) ->
     Took = supervisorring_idleness:used_at(Server#server.idleness) - Began,
     Served = supervisorring_load:note_served(Load),
-    Server#server{phase = idle, callers = [], idle_crashes = 0,
+    Server#server{phase = idle, callers = [], meta = none, idle_crashes = 0,
                   handler_us = Mean + (Took - Mean) div 4,
                   load = supervisorring_load:note_duration(Took, Served)};
 proceed(idle, #server{phase = {other, _, Began}} = Server) ->
-    note_duration(now_us() - Began, Server#server{phase = idle, callers = []});
+    note_duration(now_us() - Began, Server#server{phase = idle, callers = [], meta = none});
 proceed(idle, Server) ->
-    Server#server{phase = idle, callers = []};
+    Server#server{phase = idle, callers = [], meta = none};
 proceed({stop, Reason}, #server{phase = {Kind, _, _}} = Server) ->
     Failed = fail_deferred(Reason, fail_current(Reason, Server)),
     case Kind =:= request andalso ?LOG:is_abnormal(Reason) of
@@ -522,11 +522,12 @@ note_crash(Reason, #server{module = Module, child = Child, job = Job} = Server) 
     ?LOG:crash_by_signal(Module, Child, Job, Reason, Server#server.metadata),
     count(crash, Server).
 
-%% The new handler is activated for the callers whose request has ended the last one.
-restart(Phase, Start, #server{module = Module, host = Host, callers = Callers} = Server) ->
+%% The new handler is activated for the request that has ended the last one.
+restart(Phase, Start, #server{module = Module, host = Host} = Server) ->
+    Cause = {Server#server.callers, Server#server.meta},
     Server#server{phase = Phase, job = {other, activation}, ending = none, metadata = #{},
                   handler_since = now_us(),
-                  handler = ?HANDLER:restart_link(Module, Host, Start, Callers)}.
+                  handler = ?HANDLER:restart_link(Module, Host, Start, Cause)}.
 
 %% Writes
 

@@ -14,6 +14,8 @@
 -type host() :: supervisorring_host:host().
 %% A callback has these in `$callers', so that it finds the mocks of the test that it works for.
 -type callers() :: [term()].
+%% These are of the request that causes an activation.
+-type cause() :: {callers(), supervisorring_meta:meta()}.
 -type effects() :: [supervisorring_effects:effect()].
 -type start() :: initial | {Version :: pos_integer(), Saved :: term()}.
 -type job() :: {call, From :: {pid(), term()}, Request :: term()} | {cast | info, term()}
@@ -42,7 +44,7 @@
                | {inner_call, Expires :: supervisorring_requests:time()}
                | {inner_reply, supervisorring_inner_replies:receipt()}
                | {metadata, logger:metadata()}.
--export_type([start/0, job/0, continuation/0, ending/0, event/0]).
+-export_type([cause/0, start/0, job/0, continuation/0, ending/0, event/0]).
 
 -record(handler, {server :: pid(),
                   module :: module(),
@@ -67,14 +69,14 @@
 
 %% For the server
 
--spec start_link(module(), host(), start(), callers()) -> pid().
-start_link(Module, Host, Start, Callers) ->
-    proc_lib:spawn_link(?MODULE, init, [self(), Module, Host, Start, Callers]).
+-spec start_link(module(), host(), start(), cause()) -> pid().
+start_link(Module, Host, Start, Cause) ->
+    proc_lib:spawn_link(?MODULE, init, [self(), Module, Host, Start, Cause]).
 
 %% The same for a server that is active, which waits for a missing module and keeps its queue.
--spec restart_link(module(), host(), start(), callers()) -> pid().
-restart_link(Module, Host, Start, Callers) ->
-    proc_lib:spawn_link(?MODULE, init_again, [self(), Module, Host, Start, Callers]).
+-spec restart_link(module(), host(), start(), cause()) -> pid().
+restart_link(Module, Host, Start, Cause) ->
+    proc_lib:spawn_link(?MODULE, init_again, [self(), Module, Host, Start, Cause]).
 
 %% These three require that the handler is idle.
 -spec run(pid(), job(), callers(), supervisorring_meta:meta()) -> ok.
@@ -107,10 +109,11 @@ order(Handler, Order) ->
 
 %% Activation
 
--spec init(Server :: pid(), module(), host(), start(), callers()) -> no_return().
-init(Server, Module, Host, Start, Callers) ->
+-spec init(Server :: pid(), module(), host(), start(), cause()) -> no_return().
+init(Server, Module, Host, Start, {Callers, Meta}) ->
     put('$initial_call', {Module, init, 1}),
     Child = supervisorring_host:child(Host),
+    supervisorring_meta:adopt(Meta),
     supervisorring_context:open(Child, activation),
     New = #handler{server = Server, module = Module, child = Child, host = Host,
                    last_callers = Callers},
@@ -125,10 +128,10 @@ init(Server, Module, Host, Start, Callers) ->
             finish(failed, exit_reason({Class, Reason, Stack}), New)
     end.
 
--spec init_again(Server :: pid(), module(), host(), start(), callers()) -> no_return().
-init_again(Server, Module, Host, Start, Callers) ->
+-spec init_again(Server :: pid(), module(), host(), start(), cause()) -> no_return().
+init_again(Server, Module, Host, Start, Cause) ->
     supervisorring_code:await(Module),
-    init(Server, Module, Host, Start, Callers).
+    init(Server, Module, Host, Start, Cause).
 
 with_code(#handler{module = Module, host = Host} = Handler) ->
     Md5 = Module:module_info(md5),
@@ -139,7 +142,8 @@ with_code(#handler{module = Module, host = Host} = Handler) ->
 
 activate(initial, #handler{module = Module, child = {_, Id}} = Handler) ->
     supervisorring_rows:begin_activation(),
-    {State, Action} = started(returned(Module, init, [Id]), infinity),
+    Init = fun() -> returned(Module, init, [Id]) end,
+    {State, Action} = started(traced(init, #{callback => init}, Init, Handler), infinity),
     activate(State, Action, Handler);
 activate({Version, Saved}, #handler{module = Module} = Handler) ->
     supervisorring_rows:begin_activation(),
@@ -149,7 +153,12 @@ activate({Version, Saved}, #handler{module = Module} = Handler) ->
     end.
 
 activate(Loaded, First, #handler{module = Module, child = {_, Id}} = Handler) ->
-    {State, Action} = started(optional(Module, activate, [Id, Loaded], {ok, Loaded}), First),
+    Activate = fun() -> returned(Module, activate, [Id, Loaded]) end,
+    {State, Action} =
+        case supervisorring_code:exports(Module, activate, 2) of
+            true -> started(traced(activate, #{callback => activate}, Activate, Handler), First);
+            false -> {Loaded, First}
+        end,
     Dump = dump(State, Handler),
     check_version(Handler),
     Snapshot = ?SAVED:snapshot(Handler#handler.version, Dump),
@@ -415,15 +424,20 @@ invoke({saved, {Kind, Bytes}}, #handler{child = Child} = Handler) ->
     Message = supervisorring_structs:complete(binary_to_term(Bytes)),
     span(case Kind of cast -> handle_cast; info -> handle_info end, [Message], Handler).
 
-span(Function, Args, #handler{module = Module, child = {Sup, Id}, state = State}) ->
+span(Function, Args, #handler{module = Module, state = State} = Handler) ->
+    Run = fun() -> returned(Module, Function, Args ++ [State]) end,
+    traced(callback, #{callback => Function, message => hd(Args)}, Run, Handler).
+
+%% A tracer replaces the meta when the span starts.
+traced(Span, Details, Run, #handler{module = Module, child = {Sup, Id}}) ->
     case supervisorring_emitter:is_loaded() of
         true ->
-            Metadata = #{supervisor => Sup, id => Id, module => Module, callback => Function,
-                         message => hd(Args), meta => supervisorring_meta:get()},
-            Run = fun() -> returned(Module, Function, Args ++ [State]) end,
-            supervisorring_emitter:callback(Metadata, Run);
+            Metadata = Details#{supervisor => Sup, id => Id, module => Module,
+                                meta => supervisorring_meta:get()},
+            InSpan = fun() -> supervisorring_context:note_inherited_meta(), Run() end,
+            supervisorring_emitter:server_span(Span, Metadata, InSpan);
         false ->
-            returned(Module, Function, Args ++ [State])
+            Run()
     end.
 
 result(call, {reply, Reply, State}) -> {[Reply], State, infinity};
@@ -514,15 +528,26 @@ watched(Handler) ->
 %% The step of an effect is saved, so its failure undoes nothing and spares the others.
 run_effects(Effects, #handler{child = Child} = Handler) ->
     supervisorring_context:open(Child, unsaved),
-    lists:foreach(fun({Fun, Callers, Meta}) ->
-        supervisorring_callers:adopt(Callers),
-        supervisorring_meta:adopt(Meta),
-        try Fun()
-        catch Class:Reason:Stack ->
+    LogMetadata = logger:get_process_metadata(),
+    lists:foreach(fun(Effect) -> run_effect(Effect, Handler) end, Effects),
+    set_log_metadata(LogMetadata).
+
+%% Later requests have run since its own, and have left their Logger metadata behind.
+run_effect({Fun, Callers, Meta, LogMetadata}, Handler) ->
+    supervisorring_callers:adopt(Callers),
+    supervisorring_meta:adopt(Meta),
+    set_log_metadata(LogMetadata),
+
+    try
+        traced(after_save, #{callback => after_save}, Fun, Handler)
+    catch
+        Class:Reason:Stack ->
             log_failure({Class, Reason, Stack}, {other, {after_save, Fun}}, Handler),
             report({count, crash}, Handler)
-        end
-    end, Effects).
+    end.
+
+set_log_metadata(undefined) -> logger:unset_process_metadata();
+set_log_metadata(Metadata) -> logger:set_process_metadata(Metadata).
 
 %% System messages
 

@@ -15,7 +15,8 @@
 -spec call(name(), Request :: term(), Ms :: non_neg_integer(), scope()) -> Reply :: term().
 call(Name, Request, Ms, Scope) ->
     Deadline = supervisorring_deadline:from_timeout(Ms),
-    try ?OWNER:activate(Name, supervisorring_callers:own(), Ms, Scope) of
+    Meta = supervisorring_envelope:meta(Request),
+    try ?OWNER:activate(Name, supervisorring_callers:own(), Meta, Ms, Scope) of
         {ok, Pid} -> call_instance(Pid, Request, supervisorring_deadline:left(Deadline));
         %% The next attempt activates it again, as on a ring.
         {error, killed} -> fail(killed);

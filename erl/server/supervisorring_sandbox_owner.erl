@@ -8,7 +8,7 @@
 
 -include("supervisorring_test.hrl").
 
--export([start/2, stop/1, activate/4, cast/3, await/2, whereis/2, terminate_server/2, remove/2]).
+-export([start/2, stop/1, activate/4, activate/5, cast/3, await/2, whereis/2, terminate_server/2, remove/2]).
 -export([allow/2, tables/1, table/2]).
 -export([restless/1, visited/2, next_time/2, due/3, passivate/3, note_use/2]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
@@ -17,7 +17,7 @@
 -type name() :: supervisorring:child_name().
 -type time() :: supervisorring_requests:time().
 -type visit() :: {name(), supervisorring_sandbox_activity:mark()}.
--type request() :: {activate, Callers :: [pid()]} | {cast, term(), Callers :: [pid()]}
+-type request() :: {activate, supervisorring_handler:cause()} | {cast, term(), Callers :: [pid()]}
                  | await | terminate | remove.
 
 -record(instance, {parent :: pid(),
@@ -54,7 +54,12 @@ stop(#scope{owner = Owner}) -> gen_server:stop(Owner).
 %% All other functions exit with {sandbox_ended, _} once the sandbox has ended.
 -spec activate(name(), Callers :: [pid()], timeout(), scope()) ->
           {ok, pid()} | {error, Reason :: term()}.
-activate(Name, Callers, Timeout, Scope) -> ask({for, Name, {activate, Callers}}, Timeout, Scope).
+activate(Name, Callers, Timeout, Scope) -> activate(Name, Callers, none, Timeout, Scope).
+
+-spec activate(name(), Callers :: [pid()], supervisorring_meta:meta(), timeout(), scope()) ->
+          {ok, pid()} | {error, Reason :: term()}.
+activate(Name, Callers, Meta, Timeout, Scope) ->
+    ask({for, Name, {activate, {Callers, Meta}}}, Timeout, Scope).
 
 %% It does not wait for the activation, which may be what sends the cast.
 -spec cast(name(), Request :: term(), scope()) -> ok.
@@ -225,8 +230,10 @@ serve(Name, {Request, From} = Waiter, Sandbox) ->
             supervisorring_front:cast(Pid, Message, Callers),
             Sandbox;
         {{running, _}, _TerminateOrRemove} -> wait(Name, Waiter, shut_down(Name, Sandbox));
-        {passive, {activate, Callers}} -> wait(Name, Waiter, launch(Name, Callers, Sandbox));
-        {passive, {cast, _, Callers}} -> wait(Name, Waiter, launch(Name, Callers, Sandbox));
+        {passive, {activate, Cause}} -> wait(Name, Waiter, launch(Name, Cause, Sandbox));
+        {passive, {cast, Message, Callers}} ->
+            {Meta, _Request} = supervisorring_meta:unwrap_cast(Message),
+            wait(Name, Waiter, launch(Name, {Callers, Meta}, Sandbox));
         {passive, await} -> reply(From, undefined, Sandbox);
         {passive, terminate} -> reply(From, ok, Sandbox);
         {passive, remove} -> reply(From, erase_record(Name, Sandbox), stir(Name, Sandbox))
@@ -328,22 +335,22 @@ take_instance(Name, #sandbox{instances = Instances} = Sandbox) ->
     {#instance{waiting = Waiting}, Rest} = maps:take(Name, Instances),
     {Waiting, stir(Name, Sandbox#sandbox{instances = Rest})}.
 
-launch(Name, Callers, #sandbox{tables = Tables} = Sandbox) when not is_map_key(Name, Tables) ->
+launch(Name, Cause, #sandbox{tables = Tables} = Sandbox) when not is_map_key(Name, Tables) ->
     Table = ets:new(supervisorring_test_table, [public, ordered_set]),
     supervisorring_test_table:clear(Table),
-    launch(Name, Callers, Sandbox#sandbox{tables = Tables#{Name => Table}});
-launch({Sup, _} = Name, Callers, #sandbox{scope = Scope, tables = Tables} = Sandbox) ->
+    launch(Name, Cause, Sandbox#sandbox{tables = Tables#{Name => Table}});
+launch({Sup, _} = Name, Cause, #sandbox{scope = Scope, tables = Tables} = Sandbox) ->
     #scope{owner = Owner, servers = #{Sup := Module}} = Scope,
     Host = supervisorring_host:test(Name, map_get(Name, Tables), Scope, Sandbox#sandbox.callers),
-    Parent = spawn_link(fun() -> run_instance(Owner, Module, Host, Callers) end),
+    Parent = spawn_link(fun() -> run_instance(Owner, Module, Host, Cause) end),
     Now = supervisorring_test_scope:clock(Scope),
     set_instance(Name, #instance{parent = Parent, used_at = Now}, Sandbox).
 
 %% This runs in the parent.
-run_instance(Owner, Module, Host, Callers) ->
+run_instance(Owner, Module, Host, Cause) ->
     process_flag(trap_exit, true),
     Name = supervisorring_host:child(Host),
-    Started = supervisorring_front:start_link(Module, infinity, Host, Callers),
+    Started = supervisorring_front:start_link(Module, infinity, Host, Cause),
     gen_server:cast(Owner, {started, Name, Started}),
 
     case Started of

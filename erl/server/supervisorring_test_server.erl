@@ -20,7 +20,7 @@ start_link(Module, Child, Callers) ->
     Scope = supervisorring_test_scope:new(),
     true = ets:insert(Table, {scope, Scope}),
     Host = supervisorring_host:test(Child, Table, Scope, Callers),
-    supervisorring_front:start_link(Module, infinity, Host, []).
+    supervisorring_front:start_link(Module, infinity, Host, {[], none}).
 
 %% Returns when a server has handled and saved what was sent to it, or has ended.
 -spec await_writes(pid()) -> ok.

@@ -420,6 +420,46 @@ defmodule ServerTest do
     assert_received {:handle_info, %{trace: 2}}
   end
 
+  # They had no span, and an effect logged under the id of the request that had run last.
+  test "an activation and an effect run in the trace of their request", %{server: server} do
+    compile(":telemetry", """
+    def execute([_, :server, span, :start], _, %{id: id} = event) when is_pid(id),
+      do: send(id, {span, event.meta})
+    def execute(_, _, _), do: :ok
+    """)
+
+    on_exit(fn -> :code.delete(:telemetry) end)
+
+    define(server, """
+    def activate(_id, n), do: {Supervisorring.Server.schedule(:tick, :tick, after: 0), n}
+    def handle_info(:tick, n), do: {:noreply, n}
+    """)
+
+    supervise(server)
+    test = self()
+
+    for n <- 1..5 do
+      request = fn _ ->
+        Logger.metadata(request_id: n)
+        Server.after_save(fn -> send(test, {:logged, n, Logger.metadata()[:request_id]}) end)
+        n
+      end
+
+      Supervisorring.cast(server, test, request, meta: %{trace: n})
+    end
+
+    for span <- [:init, :activate], do: assert_receive({^span, %{trace: 1}}, @wait)
+
+    for n <- 1..5 do
+      assert_receive {:callback, %{trace: ^n}}, @wait
+      assert_receive {:after_save, %{trace: ^n}}, @wait
+      assert_receive {:logged, ^n, ^n}, @wait
+    end
+
+    assert_receive {:callback, of_timer}, @wait
+    assert of_timer == %{}
+  end
+
   test "an effect needs its write, and its failure spares the others", %{server: server} do
     test = self()
 

@@ -20,7 +20,7 @@ all() ->
 
 groups() ->
     Everywhere = [a_meta_reaches_only_its_own_callback, requests_inherit_the_meta,
-                  bad_metas_are_named],
+                  an_activation_has_the_meta_of_its_request, bad_metas_are_named],
     [{embedded, Everywhere ++ [a_meta_passes_between_kinds, a_client_sends_a_meta,
                                a_meta_outlasts_retries_and_burial, stored_metas_load,
                                a_meta_is_no_part_of_a_key, other_children_ignore_a_meta]},
@@ -37,9 +37,13 @@ end_per_group(Group, Config) -> scripted_kit:end_per_group(Group, Config).
 
 a_meta_reaches_only_its_own_callback(Config) -> each(Config, lasting, fun sends_metas/1).
 
-a_client_sends_a_meta(_Config) ->
+a_client_sends_a_meta(Config) ->
     in(ring_cluster:start_client("web", [node_name("a")]), fun() ->
-        [sends_metas(new_id(sup(Kind, lasting))) || Kind <- ?KINDS]
+        [sends_metas(new_id(sup(Kind, lasting))) || Kind <- ?KINDS],
+
+        put(directory, proplists:get_value(priv_dir, Config)),
+        call(messages_kit:scripted(sup(erlang, lasting), init, [show(initialized)]), []),
+        ?assertEqual(?META, seen(initialized))
     end).
 
 %% The first cast activates the server, and the later ones find it in the location cache.
@@ -73,6 +77,15 @@ requests_inherit_the_meta(Config) ->
 
         run(Id, [{cancel, often}, {tell, Other, [show(later)]}]),
         ?assertEqual(#{}, seen(later))
+    end).
+
+%% The handler that replaces a crashed one is activated for the request that has crashed it.
+an_activation_has_the_meta_of_its_request(Config) ->
+    each(Config, [erlang], lasting, fun({Sup, _}) ->
+        Id = messages_kit:scripted(Sup, activate, [show(activated)]),
+        call(Id, []),
+        ?assertExit(_, call(Id, [raise])),
+        ?assertEqual({?META, ?META}, seen_twice(activated))
     end).
 
 %% The C node runs the supervisors of only these two.

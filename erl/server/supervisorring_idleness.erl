@@ -89,7 +89,7 @@ reminded(idle, Activity, Ledger, Host, #idleness{passivate_after = After} = Idle
                end,
     case {idle_us(Activity, Ledger, Idleness), Deletion} of
         {busy, _} ->
-            supervisorring_reminder:set(idle, After);
+            supervisorring_reminder:set(idle, pause_while_busy(Activity, Ledger, After));
         {Idle, _} when Idle < 1000 * After ->
             supervisorring_reminder:set(idle, After - Idle div 1000);
         {_, none} ->
@@ -109,6 +109,14 @@ reminded(deletion, Activity, Ledger, Host, Idleness) ->
 
     erase(?SERVER_KEY),
     watch_deletion(Ledger).
+
+%% A callback or a write is soon over, unlike a task or a deferred reply. The pause varies, since a
+%% fixed one could meet the server's own periodic tick every time.
+pause_while_busy(Activity, Ledger, After) ->
+    case Activity =:= running orelse not supervisorring_ledger:is_settled(Ledger) of
+        true -> 1 + erlang:phash2(now_us(), max(1, min(After, ?REPEAT_MS)));
+        false -> After
+    end.
 
 ask_for_passivation(Host, #idleness{passivate_after = After}) ->
     supervisorring_host:notify(passivate, self(), Host),

@@ -19,6 +19,16 @@ constexpr Duration kLongestErasureWait = std::chrono::minutes(15);
 
 std::int64_t in_microseconds(Duration time) { return time / std::chrono::microseconds(1); }
 
+// A server that was busy at its idle check is looked at again soon. The pause varies, since a fixed
+// one could meet the server's own periodic tick every time.
+Duration pause_while_busy(Duration passivate_after, Instant now) {
+  constexpr std::uint64_t kScatter = 0x9E3779B97F4A7C15;  // 2^64 divided by the golden ratio
+  const auto longest_ms = static_cast<std::uint64_t>(
+      std::clamp<std::int64_t>(passivate_after / std::chrono::milliseconds(1), 1, 1000));
+  const auto seed = static_cast<std::uint64_t>(in_microseconds(now.time_since_epoch()));
+  return std::chrono::milliseconds(1 + (seed * kScatter >> 32) % longest_ms);
+}
+
 // An earlier instance may have reported them. No kind of rows is notable below this size.
 bool has_many_side_rows(std::span<const store::SideRow> rows) {
   constexpr std::size_t kManyBytes = 2U << 20;
@@ -451,7 +461,10 @@ void ServerFront::reminded(ProcessContext& context, const Term& what) {
     const bool is_erased_soon = deletion != none && !ledger_.is_blank() &&
                                 ledger_.last_expiry() <= wall_ms(context) + kLongestErasureWait;
     if (idle && !is_erased_soon) tell(context, "passivate", context.self());
-    remind(context, "idle", *period);
+
+    const bool is_busy_for_now = !idle && (child_.strand_->is_busy() || !ledger_.is_settled());
+    remind(context, "idle",
+           is_busy_for_now ? pause_while_busy(*period, context.time().now) : *period);
   }
 }
 

@@ -31,7 +31,8 @@ groups() ->
              a_deletion_outlasts_its_instance, idleness_begins_when_a_cast_ends,
              a_change_in_activate_is_saved, modules_return_what_a_gen_server_does,
              a_use_is_dated_before_its_reply, operators_see_servers],
-    [{embedded, Cases ++ [a_long_queue_refuses_at_once, telemetry_has_every_event]},
+    [{embedded, Cases ++ [a_long_queue_refuses_at_once, plain_ticks_keep_no_server_active,
+                          telemetry_has_every_event]},
      {postgres, Cases}].
 
 init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
@@ -256,6 +257,22 @@ idleness_begins_when_a_cast_ends(Config) ->
         LastUse = fun(Id) -> gen_server:call(pid(Id), '$last_use', ?MS) end,
         [eventually(fun() -> is_integer(LastUse(Id)) end, true) || Id <- [Slow, Quick]],
         ?assert(LastUse(Slow) >= LastUse(Quick))
+    end).
+
+%% Each idle check met a running tick, since the idle time is a multiple of the ticks' period.
+plain_ticks_keep_no_server_active(Config) ->
+    [server_kit:supervise(proplists:get_value(member, Config),
+                          [{name, sup(Kind, ticking)}, {on_demand, Module},
+                           {members, [node_name("a")]}, {passivate_after, 1200}])
+     || {Kind, Module} <- [{erlang, scripted_server}, {beside, scripted_worker}]],
+
+    each(Config, [erlang, beside], ticking, fun({Sup, _} = Id) ->
+        Ticked = flag(),
+        {ok, Ticks} = timer:send_interval(400, pid(Id), {run, [{note, Ticked}, {sleep, 200}]}),
+        run(Id, [{sleep, 50}]),
+        eventually(fun() -> supervisorring:whereis(Sup, Id) end, undefined),
+        timer:cancel(Ticks),
+        ?assert(filelib:file_size(Ticked) > 0)
     end).
 
 a_server_deletes_itself(Config) ->

@@ -6,7 +6,7 @@
 %% The note for an activation also has the request's meta.
 -module(supervisorring_callers).
 
--export([new/0, own/0, adopt/1]).
+-export([new/0, own/0, adopt/1, adopt/2]).
 -export([note_cast/2, take_cast/2, while_activating/3, of_activation/1]).
 
 %% Nobody takes the note of a cast to another node or to a C++ server, so a full table is emptied.
@@ -32,11 +32,20 @@ own() ->
         _ -> [self()]
     end.
 
-%% Some libraries pass these to process_info/2, which takes only local processes.
 -spec adopt([term()]) -> ok.
 adopt(Callers) ->
-    put('$callers', [Pid || Pid <- Callers, is_pid(Pid), node(Pid) =:= node(), Pid =/= self()]),
+    put('$callers', usable(Callers)),
     ok.
+
+%% A handler without a caller works for its server, so that a test can allow the pid that it knows.
+%% Other lists stay as they are, since tracers and tests go by the positions in them.
+-spec adopt([term()], Server :: pid()) -> ok.
+adopt(Callers, Server) ->
+    put('$callers', case usable(Callers) of [] -> [Server]; Usable -> Usable end),
+    ok.
+
+%% Some libraries pass these to process_info/2, which takes only local processes.
+usable(Callers) -> [Pid || Pid <- Callers, is_pid(Pid), node(Pid) =:= node(), Pid =/= self()].
 
 %% Casts
 

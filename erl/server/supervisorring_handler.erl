@@ -310,8 +310,8 @@ begin_request(Callers, Handler) ->
     work_for(Callers, Handler),
     Handler#handler{last_callers = Callers}.
 
-work_for(Callers, #handler{host = Host}) ->
-    supervisorring_callers:adopt(Callers ++ (supervisorring_host:callers(Host) -- Callers)).
+work_for(Callers, #handler{server = Server, host = Host}) ->
+    supervisorring_callers:adopt(Callers ++ (supervisorring_host:callers(Host) -- Callers), Server).
 
 run_job({message, Number}, #handler{mailbox = Mailbox} = Handler) ->
     case supervisorring_mailbox:take(Number, Mailbox) of

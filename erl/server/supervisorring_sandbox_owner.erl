@@ -8,8 +8,8 @@
 
 -include("supervisorring_test.hrl").
 
--export([start/2, stop/1, activate/4, activate/5, cast/3, await/2, whereis/2, terminate_server/2, remove/2]).
--export([allow/2, tables/1, table/2]).
+-export([start/2, stop/1, activate/4, activate/5, cast/3, await/2, whereis/2]).
+-export([terminate_server/2, remove/2, allow/2, tables/1, table/2]).
 -export([restless/1, visited/2, next_time/2, due/3, passivate/3, note_use/2]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
 

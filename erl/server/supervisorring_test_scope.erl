@@ -131,6 +131,7 @@ is_orphan(Pid, Seen) when is_pid(Pid), node(Pid) =:= node() ->
     case not lists:member(Pid, Seen) andalso describe(Pid) of
         false -> true;
         {#{?HANDLER_KEY := _}, _Server} -> false;
+        {#{'$initial_call' := {supervisorring_server, _, _}}, _Keeper} -> false;
         {#{'$initial_call' := {application_master, _, _}}, _Parent} -> true;
         {#{'$callers' := [_ | _] = Callers}, _} -> is_orphan(lists:last(Callers), [Pid | Seen]);
         {#{}, Parent} -> is_orphan(Parent, [Pid | Seen])

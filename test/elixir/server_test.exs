@@ -228,7 +228,7 @@ defmodule ServerTest do
     for id <- [1, 2], do: Supervisorring.call(server, id, {:set, test}, @wait)
 
     for {leave_work, expected} <- [
-          {fn -> Server.tell(server, 2, report) end, []},
+          {fn -> Server.tell(server, 2, report) end, [Supervisorring.whereis(server, 2)]},
           {fn -> Server.tell(server, 1, report) end, [test]},
           {fn -> Server.schedule(:now, {:callers, test}, after: 0) end, [test]},
           {fn -> send(self(), {:callers, test}) end, [test]},
@@ -306,7 +306,9 @@ defmodule ServerTest do
 
     :ok = Supervisorring.terminate_child(server, id)
     call(server, {:run, fn -> Server.tell(server, id, & &1) end})
-    assert_receive {:activated, []}, @wait
+    assert_receive {:activated, callers}, @wait
+    call(server, {:run, fn -> Supervisorring.call(server, id, :get, @wait) end})
+    assert callers == [Supervisorring.whereis(server, id)]
   end
 
   test "a strict sandbox leaves the ring to running tests", %{server: server} do

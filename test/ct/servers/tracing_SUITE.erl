@@ -183,7 +183,8 @@ a_remote_cast_runs_for_nobody(_Config) ->
         [begin
              supervisorring:call(funs, 1, fun(State) -> State end, ?MS),
              erpc:call(Client, Module, cast, Args),
-             ?assertEqual([], receive {callers, Callers} -> Callers end)
+             ?assertEqual([supervisorring:whereis(funs, 1)],
+                          receive {callers, Callers} -> Callers end)
          end || {Module, Args} <- [{supervisorring, [funs, 1, Report]},
                                    {supervisorring, [funs, 1, Repeat]},
                                    {supervisorring, [funs, 1, Pass]},

@@ -124,17 +124,28 @@ may_repeat(Sup, Pid) ->
     end.
 
 %% Returns when the cast is in the child's mailbox, or in the queue of a gate. Where there is none
-%% for a child that does not run, a process of its own waits for it.
+%% for a child that does not run, the caller's courier holds it (supervisorring_cast_queue).
 -spec cast(supervisorring:sup(), supervisorring:id(), Request :: term()) -> ok.
 cast(Sup, Id, Request) ->
-    case supervisorring_cast_queue:await({Sup, Id}, ?CAST_IN_CALLER_MS) of
-        timeout -> cast_async(Sup, Id, Request);
-        _ -> cast_now(Sup, Id, Request)
+    case is_behind_own_casts({Sup, Id}) of
+        true -> hold_cast(Sup, Id, Request);
+        false -> cast_now(Sup, Id, Request)
     end.
+
+%% A cast does not wait for a child that does not run, and so neither for casts that do.
+is_behind_own_casts(Name) ->
+    supervisorring_cast_queue:is_holding(Name) orelse
+        supervisorring_cast_queue:await(Name, ?CAST_IN_CALLER_MS) =:= timeout.
+
+%% Its time runs from now, so that the casts to a child that never starts do not pile up.
+hold_cast(Sup, Id, Request) ->
+    Until = until(?CAST_TIMEOUT_MS),
+    Deliver = fun(Held) -> cast_late(Sup, Id, Held, Until) end,
+    supervisorring_cast_queue:hold({Sup, Id}, Request, Deliver).
 
 -spec cast_async(supervisorring:sup(), supervisorring:id(), Request :: term()) -> ok.
 cast_async(Sup, Id, Request) ->
-    Deliver = fun(Next) -> cast_late(Sup, Id, Next) end,
+    Deliver = fun(Next) -> cast_late(Sup, Id, Next, until(?CAST_TIMEOUT_MS)) end,
     supervisorring_cast_queue:cast({Sup, Id}, Request, Deliver).
 
 cast_now(Sup, Id, Request) ->
@@ -150,12 +161,14 @@ cast_now(Sup, Id, Request) ->
 %% Sends with a ticket, so that a handoff that begins later finds the message in the mailbox.
 -spec send(supervisorring:child_name(), Message :: term()) -> pid().
 send(Name, Message) ->
-    case supervisorring_places:enter(Name) of
-        undefined -> send_uncached(Name, Message);
-        Pid ->
+    IsInTurn = supervisorring_cast_queue:await(Name, 0) =/= timeout,
+    case IsInTurn andalso supervisorring_places:enter(Name) of
+        Pid when is_pid(Pid) ->
             Pid ! Message,
             supervisorring_places:leave(Name),
-            Pid
+            Pid;
+        _ ->
+            send_uncached(Name, Message)
     end.
 
 send_uncached({Sup, Id} = Name, Message) ->
@@ -168,7 +181,10 @@ send_uncached({Sup, Id} = Name, Message) ->
             {'$gen_cast', Request} ->
                 supervisorring_member:runs(Sup) andalso
                     supervisorring_places:learn(Name, place_of(Found)),
-                cast_by_gate(Sup, Id, Request);
+                case is_behind_own_casts(Name) of
+                    true -> hold_cast(Sup, Id, Request);
+                    false -> cast_by_gate(Sup, Id, Request)
+                end;
             _ -> Found ! Message
         end,
     Found.
@@ -181,14 +197,12 @@ cast_by_gate(Sup, Id, Request) ->
         exit:NotNow ->
             %% A call would have failed by now, unless the child only has yet to start.
             NotNow =:= not_now orelse supervisorring_outcomes:failed(Sup, Id, NotNow),
-            _ = spawn(fun() -> cast_late(Sup, Id, Request) end),
-            ok
+            hold_cast(Sup, Id, Request)
     end.
 
 %% It waits for the child as a call does, and leaves the cast with no gate. A gate would pass it on
 %% too late if the child starts on another member, after the requests that follow it.
-cast_late(Sup, Id, Request) ->
-    Until = until(?CAST_TIMEOUT_MS),
+cast_late(Sup, Id, Request, Until) ->
     try
         deliver_cast(#request{sup = Sup, id = Id, what = {late, Request}, until = Until})
     catch

@@ -1,4 +1,4 @@
-%% Casts for which the caller does not wait.
+%% Casts for which the caller does not wait, or no longer does because the child does not run.
 %%
 %% Such a cast goes straight to an instance that a gate has lent. Otherwise a courier takes it, and
 %% all that follow until it has caught up. There is one for each caller and child, so a child that
@@ -9,11 +9,12 @@
 %% other casts (supervisorring_cast_pacer).
 -module(supervisorring_cast_queue).
 
--export([new/0, cast/3, await/2]).
+-export([new/0, cast/3, hold/3, is_holding/1, await/2]).
 
 %% Only the caller raises the count, and the courier ends when it has lowered it to 0.
 -record(queue, {key :: {Caller :: pid(), supervisorring:child_name()},
                 count = 0 :: non_neg_integer(),
+                held = 0 :: non_neg_integer(), % by hold/3, since a cast last left the queue
                 courier = none :: none | pid()}).
 
 %% Delivers one cast, and waits until it is on its way to an instance.
@@ -32,9 +33,24 @@ cast(Name, Request, Deliver) ->
     case courier(Name) =:= none andalso send_directly(Name, Request) of
         true -> ok;
         false ->
-            try enqueue(ets:whereis(?MODULE), Name, Request, Deliver)
+            try enqueue(ets:whereis(?MODULE), Name, Request, Deliver, 0)
             catch error:badarg -> Deliver(Request)
             end
+    end.
+
+%% The same for a cast that cannot be delivered now. Without a table, such casts have no order.
+-spec hold(supervisorring:child_name(), Request :: term(), deliver()) -> ok.
+hold(Name, Request, Deliver) ->
+    try enqueue(ets:whereis(?MODULE), Name, Request, Deliver, 1)
+    catch error:badarg -> _ = spawn(fun() -> Deliver(Request) end), ok
+    end.
+
+%% Tells whether the caller's courier has made no progress since hold/3.
+-spec is_holding(supervisorring:child_name()) -> boolean().
+is_holding(Name) ->
+    case own_queue(Name) of
+        #queue{held = Held} -> Held > 0;
+        none -> false
     end.
 
 %% Waits until the caller's earlier casts to the child have left.
@@ -49,10 +65,16 @@ await(Name, Timeout) ->
             end
     end.
 
-%% The entry in the dictionary spares all other callers the look-up.
 courier(Name) ->
+    case own_queue(Name) of
+        #queue{courier = Courier} -> Courier;
+        none -> none
+    end.
+
+%% The entry in the dictionary spares all other callers the look-up.
+own_queue(Name) ->
     try get(?MODULE) =:= used andalso ets:lookup(?MODULE, {self(), Name}) of
-        [#queue{courier = Courier}] -> Courier;
+        [Queue] -> Queue;
         _ -> none
     catch
         error:badarg -> none
@@ -77,19 +99,20 @@ is_direct(Node, Request) ->
     not supervisorring_meta:has_meta(Request) andalso
         supervisorring_places:knows_gate(Node) andalso supervisorring_liveness:is_known_up(Node).
 
-enqueue(Table, Name, Request, Deliver) ->
+enqueue(Table, Name, Request, Deliver, Held) ->
     await_room(Table),
     put(?MODULE, used),
     Key = {self(), Name},
-    _ = case ets:update_counter(Table, Key, {#queue.count, 1}, #queue{key = Key}) of
-            1 ->
+    Counts = [{#queue.count, 1}, {#queue.held, Held}],
+    _ = case ets:update_counter(Table, Key, Counts, #queue{key = Key}) of
+            [1, _] ->
                 Callers = supervisorring_callers:own(),
-                Carry = fun() -> begin_to_carry(Table, Key, Callers, Deliver) end,
+                Carry = fun() -> begin_to_carry(Table, Key, Callers) end,
                 New = supervisorring_cast_pacer:spawn_courier(Carry),
                 ets:update_element(Table, Key, {#queue.courier, New});
             _ -> true
         end,
-    ets:lookup_element(Table, Key, #queue.courier) ! {?MODULE, Request},
+    ets:lookup_element(Table, Key, #queue.courier) ! {?MODULE, Request, Deliver, Held},
     ok.
 
 %% The servers that the couriers activate need processes too.
@@ -103,28 +126,30 @@ await_room(Table) ->
             ok
     end.
 
-begin_to_carry(Table, {Caller, _Name} = Key, Callers, Deliver) ->
+begin_to_carry(Table, {Caller, _Name} = Key, Callers) ->
     put('$callers', Callers),
     _ = monitor(process, Caller, [{tag, caller_ended}]),
-    carry(Table, Key, Deliver).
+    carry(Table, Key).
 
 %% The 'DOWN' follows all casts. It is reached only if the caller was killed between counting a cast
 %% and sending it.
-carry(Table, Key, Deliver) ->
+carry(Table, Key) ->
     receive
-        {?MODULE, Request} -> carry(Table, Key, Deliver, Request);
+        {?MODULE, Request, Deliver, Held} -> carry(Table, Key, Deliver, Request, Held);
         {caller_ended, _, process, _, _} ->
             try ets:delete(Table, Key) catch error:badarg -> true end
     end.
 
-carry(Table, {_Caller, Name} = Key, Deliver, Request) ->
-    _ = try send_directly(Name, Request) orelse Deliver(Request)
+%% The instance for which a cast is held may have ended, and still be in the location cache.
+carry(Table, {_Caller, Name} = Key, Deliver, Request, Held) ->
+    _ = try (Held =:= 0 andalso send_directly(Name, Request)) orelse Deliver(Request)
         catch _:Reason -> supervisorring_casts:undelivered(Name, Reason)
         end,
 
-    try ets:update_counter(Table, Key, {#queue.count, -1}) of
-        0 -> ets:delete_object(Table, #queue{key = Key, courier = self()});
-        _ -> carry(Table, Key, Deliver)
+    %% The second operation resets that counter.
+    try ets:update_counter(Table, Key, [{#queue.count, -1}, {#queue.held, 0, 0, 0}]) of
+        [0, _] -> ets:delete_object(Table, #queue{key = Key, courier = self()});
+        _ -> carry(Table, Key)
     catch
         error:badarg -> true
     end.

@@ -4,7 +4,7 @@
 %% call is open (supervisorring_tickets). The gate decides nothing: it executes these verbs of the
 %% program, and docs/internals/protocol.md has their arguments and results.
 %%
-%%   pause      holds what comes (supervisorring_waiting), and waits for the open calls
+%%   pause      holds new calls (supervisorring_waiting), waits for the open ones, then holds casts
 %%   transfer   runs migrate/3 or conflict/3 (supervisorring_transfer)
 %%   adopt      makes a candidate the child's instance here, which is paused
 %%   resume     delivers what was held
@@ -28,10 +28,12 @@
 -type key() :: supervisorring_tickets:key().
 -type verb() :: supervisorring_protocol:verb().
 
-%% `open' has the calls for which the verb `draining' waits.
+%% `open' has the calls for which the verb `draining' waits. `was_reachable' tells that nothing was
+%% held for the instance when that verb came.
 -record(pause, {pid :: pid(),
                 open = #{} :: #{supervisorring_tickets:ticket() => []},
                 draining = none :: none | {Command :: term(), verb(), Timer :: reference()},
+                was_reachable = false :: boolean(),
                 guard = none :: none | pid()}).
 %% `telling' has the processes that pass on casts to children that are elsewhere.
 -record(gate, {paused = #{} :: #{key() => #pause{}},
@@ -133,7 +135,7 @@ handle_call({try_enter, Key, Ticket}, {Caller, _}, State) ->
     end;
 handle_call({cast, Key, Request, Where}, From, Before) ->
     Cast = supervisorring_meta:from_gate_request(Key, Request, Where),
-    {Answer, State} = cast(way(Key, Before), Key, Cast, Where, Before),
+    {Answer, State} = cast(way_of_cast(Key, Before), Key, Cast, Where, Before),
     supervisorring_remote:reply(From, Answer),
     {noreply, State};
 handle_call({way, Key, Borrower}, From, State) ->
@@ -264,7 +266,8 @@ execute(Verb, Key, Command, #gate{watched = Before} = State)
     {Open, Watched} = supervisorring_tickets:ask_back(Key, Before),
     Timer = erlang:start_timer(Ms, self(), {draining, Key}),
     _ = [erlang:send_after(grace(Verb, State), self(), {overdue, Key, Timer}) || Open =/= []],
-    Pause = #pause{pid = Pid, open = maps:from_keys(Open, []), draining = {Command, Verb, Timer}},
+    Pause = #pause{pid = Pid, open = maps:from_keys(Open, []), draining = {Command, Verb, Timer},
+                   was_reachable = way(Key, State) =:= {go, Pid}},
     check_drained(Key, Pause, State#gate{watched = Watched});
 execute({transfer, Call, Pid, Ms}, Key, Command, #gate{paused = Paused} = State) ->
     Pause = guarded(Key, maps:get(Key, Paused, #pause{pid = Pid})),
@@ -389,6 +392,19 @@ way(Key, #gate{paused = Paused, waiting = Waiting}) ->
             case supervisorring_waiting:has_room(Key, Waiting) of true -> hold; false -> full end;
         false ->
             case supervisorring_tickets:running(Key) of undefined -> none; Pid -> {go, Pid} end
+    end.
+
+%% While a pause drains, a node that has borrowed the child may still call it directly. Such a call
+%% would overtake a cast of the same caller that was held.
+way_of_cast(Key, #gate{paused = Paused} = State) ->
+    case Paused of
+        #{Key := #pause{pid = Pid, draining = {_, _, _}, was_reachable = true}} ->
+            case supervisorring_tickets:running(Key) of
+                Pid -> {go, Pid};
+                _ -> way(Key, State)
+            end;
+        #{} ->
+            way(Key, State)
     end.
 
 set_pause(Key, Pause, #gate{paused = Paused} = State) ->

@@ -10,7 +10,8 @@
 %% A call is sent again only when the instance that it found was gone before the request reached it.
 %% Its member has to confirm that (cnode/otp/node/ambiguous_exits.h). A call exits with noproc when
 %% its owner does not know the child, or the child has been terminated or has ended for good. It
-%% exits with {backoff, Reason} or {quarantined, Text} when the child cannot start.
+%% exits with {backoff, Reason} or {quarantined, Text} when the child cannot start, and waits in an
+%% outage.
 -module(supervisorring_call).
 
 -export([call/4, cast/3, cast_async/3, send/2, place/2, place_of/1, may_repeat/2, relay/1]).
@@ -551,7 +552,7 @@ pause(#request{pause = Pause} = Request) ->
 %% way out of the ring.
 is_expected(#request{sup = Sup, id = Id, idle = Idle, what = {How, _}} = Request) ->
     Owner = supervisorring_lookup:find(Sup, Id, left(Request)),
-    Ask = fun() -> erpc:call(Owner, supervisorring, explain, [Sup, Id], 5000) end,
+    Ask = fun() -> explanation(Owner, Sup, Id) end,
     try element(2, supervisorring_step:run(Owner, Ask, left(Request), [down])) of
         #{failure := #{state := State, reason := Reason}} when State =/= retrying, How =:= call ->
             {fails, {State, Reason}};
@@ -561,6 +562,18 @@ is_expected(#request{sup = Sup, id = Id, idle = Idle, what = {How, _}} = Request
         _ -> unknown
     catch
         _:_ -> unknown
+    end.
+
+%% An owner without a quorum runs no child, and its list may be out of date.
+explanation(Owner, Sup, Id) ->
+    case erpc:call(Owner, supervisorring, explain, [Sup, Id], 5000) of
+        #{here := none, doing := <<>>} = Absent ->
+            case erpc:call(Owner, supervisorring, is_serving, [], 5000) of
+                true -> Absent;
+                false -> outage
+            end;
+        Other ->
+            Other
     end.
 
 idle(unknown) ->

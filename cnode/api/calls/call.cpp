@@ -82,15 +82,47 @@ class ChildCall final : public RetriedCall {
       const Term* const failure = answer.value.is_map() ? answer.value.find("failure") : nullptr;
       if (failure && failure->is_map() && !failure->at("state").is_atom("retrying"))
         return fail(own, tuple(failure->at("state"), failure->at("reason")));
-      if (elapsed(own) > kNoSignOfLife) return fail(own, atom("noproc"));
-      again(own);
+      if (is_on_its_way(answer)) return wait_anew(own);
+      conclude_if_serving(own, answer);
     };
     context.erpc(context.node_name(), atom("supervisorring"), atom("find"), child, left(context),
                  [=, this](ProcessContext& own, const CallResult& owner) {
                    if (!owner.ok || !owner.value.is_atom()) return explained(own, owner);
                    own.erpc(owner.value, atom("supervisorring"), atom("explain"), child,
-                            std::min(left(own), kLongestPause), explained);
+                            patience(own), explained);
                  });
+  }
+
+  // An owner that hangs is given up early, though later each time, since it may just be far away.
+  Duration patience(ProcessContext& context) const {
+    return std::min(left(context), std::max(kLongestPause, elapsed(context) / 2));
+  }
+
+  // An owner that cannot be reached may be on its way out of the ring.
+  static bool is_on_its_way(const CallResult& explained) {
+    const Term& value = explained.value;
+    if (!explained.ok)
+      return value.is_tagged("erpc", 2) &&
+             (value[1].is_atom("timeout") || value[1].is_atom("noconnection"));
+    if (!value.is_map()) return false;
+    return !value.at("doing").bytes().empty() ||
+           !(value.at("here").is_atom("none") || value.at("here").is_atom("terminated"));
+  }
+
+  // An owner without a quorum runs no child, and its list may be out of date.
+  void conclude_if_serving(ProcessContext& context, const CallResult& explained) {
+    const Term owner = explained.value.is_map() ? explained.value.at("node") : context.node_name();
+    context.erpc(owner, atom("supervisorring"), atom("is_serving"), {}, patience(context),
+                 [this](ProcessContext& own, const CallResult& serves) {
+                   if (!serves.value.is_atom("true")) return wait_anew(own);
+                   if (elapsed(own) - last_sign_ > kNoSignOfLife) return fail(own, atom("noproc"));
+                   again(own);
+                 });
+  }
+
+  void wait_anew(ProcessContext& context) {
+    last_sign_ = elapsed(context);
+    again(context);
   }
 
   void call_there(ProcessContext& context, const Term& node) {
@@ -136,6 +168,7 @@ class ChildCall final : public RetriedCall {
   const Supervisors& supervisors_;
   OwnerResolver& resolver_;
   bool is_first_attempt_ = true;
+  Duration last_sign_{};  // when there was last a reason to expect the child, as elapsed() counts
   std::optional<Ended> undecided_;  // its supervisor has yet to hear of the exit
 };
 

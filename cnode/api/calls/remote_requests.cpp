@@ -232,8 +232,17 @@ class RemoteCast final : public AtHost {
         [this](ProcessContext& own, const CallResult& answer) {
           if (!answer.ok) try_other_host(own);
           else if (answer.value.is_pid()) deliver(own, answer.value);
-          else if (elapsed(own) > kHostPatience) fail(own, atom("noproc"));
-          else try_other_host(own);  // A fenced member finds no child.
+          else conclude_if_serving(own);
+        });
+  }
+
+  // A member that is fenced or has no quorum finds no child.
+  void conclude_if_serving(ProcessContext& context) {
+    ask(context, "is_serving", {}, patience(context),
+        [this](ProcessContext& own, const CallResult& serves) {
+          if (serves.value.is_atom("false")) last_outage_ = elapsed(own);
+          if (elapsed(own) - last_outage_ > kHostPatience) fail(own, atom("noproc"));
+          else try_other_host(own);
         });
   }
 
@@ -266,6 +275,7 @@ class RemoteCast final : public AtHost {
   }
 
   bool is_cached_ = false;
+  Duration last_outage_{};  // as elapsed() counts
 };
 
 // The host takes the steps, since this node may end between them.

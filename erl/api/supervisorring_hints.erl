@@ -4,7 +4,7 @@
 -export([after_exec/3, refuse_name/1, bad_name/1]).
 
 %% Returns the result of exec. If a C node has refused the function, it logs what to use instead,
-%% once for each supervisor.
+%% once for each supervisor. That counts as a failed call too, since callers may ignore the result.
 -spec after_exec(supervisorring:sup(), supervisorring:id(), Result) -> Result when Result :: term().
 after_exec(Sup, Id, {error, {no_beam, Node}} = Result) ->
     supervisorring_once:log({exec, Sup}, warning,
@@ -12,8 +12,12 @@ after_exec(Sup, Id, {error, {no_beam, Node}} = Result) ->
                             "owner ~tp is a C node. Use Supervisorring.call/3 or cast/3 instead, "
                             "or keep the children on BEAM nodes with members: :beam.",
                             [Id, 10, Sup, Node]),
+    supervisorring_outcomes:failed(Sup, Id, {no_beam, exec}),
     Result;
-after_exec(_Sup, _Id, Result) ->
+after_exec(_Sup, _Id, {error, _} = Result) ->
+    Result;
+after_exec(Sup, Id, Result) ->
+    supervisorring_outcomes:answered(Sup, Id),
     Result.
 
 %% Refuses a `via' name that is not the calling child's own. OTP's behaviours would turn `no' into

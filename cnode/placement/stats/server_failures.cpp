@@ -17,7 +17,8 @@ constexpr std::size_t kNamedFailingIds = 5;
 constexpr Duration kDeliveryAttemptTakes = std::chrono::seconds(3);
 
 // A call is repeated through all other faults of the ring, and so ends with `timeout`. Any other
-// reason is the child's own, which its member judges.
+// reason is the child's own, which its member judges. `no_beam` is that of an exec, whose callers
+// often ignore its result.
 constexpr std::array kUnservedCall{"timeout",
                                    "overloaded",
                                    "too_many_requests",
@@ -25,6 +26,7 @@ constexpr std::array kUnservedCall{"timeout",
                                    "reply_lost",
                                    "mailbox_full",
                                    "too_many_waiting_calls",
+                                   "no_beam",
                                    "no_member",
                                    "no_member_up",
                                    "nodedown",

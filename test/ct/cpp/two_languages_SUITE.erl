@@ -19,7 +19,8 @@ all() ->
     [a_c_node_owns_children_of_a_distributed_supervisor,
      one_listener_hears_of_a_c_node_and_its_children,
      listeners_hear_of_cpp_children_beside_their_beam,
-     exec_logs_once_what_to_use_instead, a_via_name_must_be_the_id,
+     exec_logs_once_what_to_use_instead, exec_fails_health_and_outlives_its_c_node,
+     a_via_name_must_be_the_id,
      a_start_is_seen_before_the_cache_has_caught_up,
      states_dropped_at_a_c_node_are_reported, states_dropped_under_stop_first_are_reported,
      states_dropped_beside_a_beam_are_reported, generated_ids_leave_the_seed_alone].
@@ -113,6 +114,28 @@ exec_logs_once_what_to_use_instead(Config) ->
          ?assertEqual([{error, {no_beam, Node}}], lists:usort(Results)),
          ?assertMatch([_], dropin_kit:lines(Caller, "Use Supervisorring.call/3"))
      end || Caller <- [Beam, Client]].
+
+%% Health stayed ok while every function was refused, and an open exec waited for its timeout.
+exec_fails_health_and_outlives_its_c_node(Config) ->
+    Beam = beam([]),
+    #{node := Node, os_pid := OsPid} = c_node(Config, Beam),
+    [Id | _] = ids_of(Node, Beam),
+    in(Beam, fun() ->
+        Exec = fun() -> supervisorring:exec(?SUP, Id, fun erlang:node/0, infinity, 2) end,
+        Problems = fun() ->
+            {error, {no_beam, Node}} = Exec(),
+            #{health := #{problems := All}} = supervisorring:status(),
+            [string:find(Text, "no_beam") =/= nomatch
+             || #{cause := calls_failing, detail := Text} <- All]
+        end,
+        eventually(Problems, [true], 3 * ?SETTLE_MS),
+
+        ring_cluster:freeze(integer_to_list(OsPid)),
+        Open = shortcut_kit:async(Exec),
+        timer:sleep(50),
+        "" = os:cmd("kill -KILL " ++ integer_to_list(OsPid)),
+        ?assertEqual(node(), Open())
+    end).
 
 a_via_name_must_be_the_id(Config) ->
     Beam = beam([]),

@@ -7,6 +7,7 @@
 
 #include "otp/term/atom_syntax.h"
 #include "otp/term/fun_header.h"
+#include "otp/term/native_record.h"
 #include "otp/term/number_text.h"
 #include "otp/term/term_node.h"
 #include "otp/term/utf8.h"
@@ -63,7 +64,8 @@ bool is_printable_latin1(BytesView bytes) {
 
 class Printer {
  public:
-  explicit Printer(std::size_t limit) : limit_(limit) {}
+  explicit Printer(std::size_t limit, int record_levels = 0)
+      : limit_(limit), record_levels_(record_levels) {}
 
   std::string run(const Term& term) && {
     print(term);
@@ -128,14 +130,26 @@ class Printer {
     }
   }
 
-  // Its name, as #module:name{...}.
   void print_record(const Term& record) {
     const auto [module, name] = detail::read_record_name(record.bytes());
     out_ += '#';
     print_atom(module);
     out_ += ':';
     print_atom(name);
-    out_ += "{...}";
+    out_ += '{';
+    if (record_levels_ > 0) print_fields(NativeRecord::of(record));
+    else out_ += "...";
+    out_ += '}';
+  }
+
+  void print_fields(const NativeRecord& record) {
+    for (const Term::Pair& field : record.fields) {
+      if (&field != record.fields.data()) out_ += ',';
+      print_atom(field.first.atom_name());
+      out_ += " = ";
+      if (full()) return;
+      out_ += Printer(limit_ - out_.size(), record_levels_ - 1).run(field.second);
+    }
   }
 
   // Persian, the scripts of India and emoji need the two joiners.
@@ -278,6 +292,7 @@ class Printer {
 
   std::string out_;
   std::size_t limit_;
+  int record_levels_;  // so many nested native records show their fields
   detail::SmallStack<Run, 16> runs_;
 };
 
@@ -286,5 +301,11 @@ class Printer {
 std::string to_text(const Term& term) { return Printer(std::string::npos - 8).run(term); }
 
 std::string to_text(const Term& term, std::size_t limit) { return Printer(limit).run(term); }
+
+std::string to_text_with_records(const Term& term, std::size_t limit) {
+  // Each level takes a stack frame, and a copy of what is inside it.
+  constexpr int kRecordLevels = 100;
+  return Printer(limit, kRecordLevels).run(term);
+}
 
 }  // namespace supervisorring

@@ -4,12 +4,14 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <limits>
 #include <optional>
 #include <set>
 #include <span>
 #include <vector>
 
 #include "api/http/site.h"
+#include "otp/term/native_record.h"
 #include "otp/term/number_text.h"
 #include "otp/term/utf8.h"
 
@@ -66,9 +68,13 @@ std::optional<std::string> iso_8601(const Term& module, const Term& map) {
 
 // ---- writing ---------------------------------------------------------------------------------
 
+std::string erlang_text(const Term& term) {
+  return to_text_with_records(term, std::numeric_limits<std::size_t>::max());
+}
+
 std::string json_key(const Term& key) {
   if (key.is_atom()) return std::string(key.atom_name());
-  return is_utf8_binary(key) ? std::string(key.bytes()) : to_text(key);
+  return is_utf8_binary(key) ? std::string(key.bytes()) : erlang_text(key);
 }
 
 // Such as :a and "a", of which a reader would keep only one.
@@ -95,7 +101,9 @@ class JsonWriter {
     else if (may_nest && term.is_map()) write_map(term, depth + 1);
     else if (may_nest && (term.is_tuple() || term.is_proper_list()))
       write_array(term.elements(), depth + 1);
-    else write_string(to_text(term));
+    else if (may_nest && term.type() == TermType::record)
+      write_record(NativeRecord::of(term), depth + 1);
+    else write_string(erlang_text(term));
   }
 
  private:
@@ -151,9 +159,21 @@ class JsonWriter {
     out_ += '{';
     for (const Term::Pair& pair : map.pairs()) {
       if (&pair != map.pairs().data()) out_ += ',';
-      write_string(collides ? to_text(pair.first) : json_key(pair.first));
+      write_string(collides ? erlang_text(pair.first) : json_key(pair.first));
       out_ += ':';
       write(pair.second, depth);
+    }
+    out_ += '}';
+  }
+
+  void write_record(const NativeRecord& record, int depth) {
+    out_ += R"({"__record__":)";
+    write_string(to_text(record.module) + ":" + to_text(record.name));
+    for (const auto& [key, value] : record.fields) {
+      out_ += ',';
+      write_string(key.atom_name());
+      out_ += ':';
+      write(value, depth);
     }
     out_ += '}';
   }

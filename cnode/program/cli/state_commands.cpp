@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "api/data/stored_state.h"
+#include "otp/term/native_record.h"
 #include "program/cli/admin_client.h"
 #include "program/cli/command_files.h"
 #include "program/cli/export_json.h"
@@ -118,10 +119,10 @@ void print_saved(BytesView bytes, std::size_t side_rows, std::ostream& out) {
   const Result<Term> state = decode_whole(bytes);
   const auto record = state ? ServerRecord::from(*state) : std::nullopt;
   if (!state) out << "state     cannot be printed: " << state.error() << '\n';
-  else if (!record) out << "state     " << to_text(*state, kShownTermBytes) << '\n';
+  else if (!record) out << "state     " << to_text_with_records(*state, kShownTermBytes) << '\n';
   else
     out << "version   " << to_text(record->version()) << "\nstate     "
-        << to_text(record->state(), kShownTermBytes) << '\n';
+        << to_text_with_records(record->state(), kShownTermBytes) << '\n';
   if (record && record->own_row_bytes() > 0) out << "row bytes " << record->own_row_bytes() << '\n';
 }
 

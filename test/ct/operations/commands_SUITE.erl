@@ -13,7 +13,7 @@ all() -> [{group, embedded}, {group, postgres}].
 groups() ->
     Both = [states_are_read_in_pages, a_retired_supervisor_is_named_and_reached],
     [{embedded, [an_id_is_the_stored_one, an_unknown_id_is_an_error, any_id_can_be_typed,
-                 a_flag_stays_a_flag, terms_are_exported_as_json,
+                 a_flag_stays_a_flag, terms_are_exported_as_json, a_native_record_shows_its_fields,
                  pipes_work_and_failed_writes_fail, the_help_has_every_command | Both]},
      {postgres, Both}].
 
@@ -127,6 +127,18 @@ terms_are_exported_as_json(Config) ->
              end || {Id, {Term, Json}} <- lists:enumerate(Cases)],
     ?assertEqual({0, unicode:characters_to_binary(Lines)},
                  shell(Config, "ring export terms | tee terms.jsonl")).
+
+%% Both printed only its name. Only OTP 29 can make the term, so its bytes replace an atom's.
+a_native_record_shows_its_fields(Config) ->
+    Point = fun(X) -> <<67, 1:32, 1, 119, 2, "nr", 119, 2, "pt", 119, 1, "x", X/binary>> end,
+    Plain = term_to_binary({'$server', 1, 2, here, 0, #{}}, [{minor_version, 2}]),
+    Bytes = binary:replace(Plain, <<119, 4, "here">>, Point(Point(<<97, 7>>))),
+    Import = {import, [{state, {ids, point}, Bytes, []}], false},
+    ?assertEqual({ok, 0}, in(Config, fun() -> supervisorring:store(Import) end)),
+
+    expect(Config, "ring show ids point", 0, "#nr:pt{x = #nr:pt{x = 7}}"),
+    expect(Config, "ring export ids; ring delete ids point", 0,
+           "{\"__record__\":\"nr:pt\",\"x\":{\"__record__\":\"nr:pt\",\"x\":7}}").
 
 pipes_work_and_failed_writes_fail(Config) ->
     store(Config, ids, [piped], 2, #{count => 5}),

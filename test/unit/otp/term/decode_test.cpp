@@ -1,4 +1,5 @@
 // decode(): what is refused, and that nothing hostile costs more than its bytes.
+#include "otp/term/native_record.h"
 #include "term_test_kit.h"
 
 namespace supervisorring::test {
@@ -231,6 +232,8 @@ TEST(TermDecode, ANativeRecordKeepsItsBytes) {
   const Term record = (*term)[0];
   EXPECT_EQ(record.bytes(), good);
   EXPECT_EQ(to_text(record), "#nr:pt{...}");
+  EXPECT_EQ(to_text_with_records(*term, 100), "{#nr:pt{x = 7,y = \"hi\"},1}");
+  EXPECT_EQ(to_text_with_records(record, 12), "#nr:pt{x = 7...");
   EXPECT_EQ(external_form(record), external({131}) + good);
   EXPECT_EQ(record, *decode_whole(external({131}) + good));
   EXPECT_EQ(compare(tuple(), record), -1);

@@ -79,7 +79,9 @@ void Connection::advance(ConnectionSink& sink) {
 
 void Connection::go_up(ConnectionSink& sink) {
   state_ = State::up;
-  dialect_ = {(common_flags() & DFLAG_FRAGMENTS) != 0, (common_flags() & DFLAG_EXIT_PAYLOAD) != 0};
+  dialect_ = {.fragments = (common_flags() & DFLAG_FRAGMENTS) != 0,
+              .exit_payload = (common_flags() & DFLAG_EXIT_PAYLOAD) != 0,
+              .altact_sig = (common_flags() & DFLAG_ALTACT_SIG) != 0};
   const Bytes rest = handshake_.take_rest();
   reader_.feed(rest);
   sink.on_up(handshake_.peer());

@@ -3,6 +3,7 @@
 // They follow "Protocol between Connected Nodes" of OTP's Distribution Protocol chapter. What
 // decodes has been checked and can be used without looking again. Forms with a sequential-trace
 // token (SEND_TT, ...) are read as those without, and PAYLOAD_EXIT and the like as EXIT.
+// ALTACT_SIG_SEND is read as the message or exit signal that it carries, without its priority.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +26,10 @@ inline constexpr int LINK = 1, SEND = 2, EXIT = 3, UNLINK = 4, REG_SEND = 6, GRO
                      PAYLOAD_EXIT_TT = 25, PAYLOAD_EXIT2 = 26, PAYLOAD_EXIT2_TT = 27,
                      PAYLOAD_MONITOR_P_EXIT = 28, SPAWN_REQUEST = 29, SPAWN_REQUEST_TT = 30,
                      SPAWN_REPLY = 31, SPAWN_REPLY_TT = 32, ALIAS_SEND = 33, ALIAS_SEND_TT = 34,
-                     UNLINK_ID = 35, UNLINK_ID_ACK = 36;
+                     UNLINK_ID = 35, UNLINK_ID_ACK = 36, ALTACT_SIG_SEND = 37;
+// The bits in the Flags of ALTACT_SIG_SEND.
+inline constexpr unsigned ALTACT_SIG_FLG_ALIAS = 4, ALTACT_SIG_FLG_NAME = 8,
+                          ALTACT_SIG_FLG_EXIT = 16;
 }  // namespace control_op
 
 // `from`, `to` and `group_leader` are pids, unless noted.
@@ -120,7 +124,7 @@ Result<ControlMessage> decode_control_head(BytesView head);
 
 // The forms that two nodes have agreed on.
 struct Dialect {
-  bool fragments = false, exit_payload = false;
+  bool fragments = false, exit_payload = false, altact_sig = false;
 };
 // What a frame consists of, by offsets in the output.
 struct FrameLayout {

@@ -132,6 +132,41 @@ void read_spawn_reply(Body& body, Traced traced, SpawnReply& m) {
   token(body, traced);
 }
 
+// Later releases may add flags without limit. Those that we know are in the lowest byte.
+unsigned read_altact_flags(Body& body) {
+  Term flags;
+  body.any(flags);
+  if (!flags.is_integer() || flags.is_negative()) {
+    body.fail("expected a non-negative integer as Flags, got " + to_text(flags, kShownTerm));
+    return 0;
+  }
+  return flags.is_int64() ? static_cast<unsigned char>(flags.to_int64())
+                          : static_cast<unsigned char>(flags.magnitude()[0]);
+}
+
+// The tuple is {37, Flags, FromPid, To, ...}. A trace token may follow, and later releases may add
+// more elements.
+ControlMessage read_altact_sig_send(Body& body, std::size_t arity) {
+  body.name("ALTACT_SIG_SEND");
+  if (arity < 4) body.fail("expected a tuple of at least 4, got one of " + std::to_string(arity));
+  const unsigned flags = read_altact_flags(body);
+  Term from, to, payload;
+  body.pid(from, "FromPid");
+  if ((flags & ALTACT_SIG_FLG_ALIAS) != 0) body.reference(to, "To");
+  else if ((flags & ALTACT_SIG_FLG_NAME) != 0) body.atom(to, "To");
+  else body.pid(to, "To");
+  for (std::size_t i = 4; i < arity && body.ok(); ++i) body.unused();
+
+  const bool is_exit = (flags & ALTACT_SIG_FLG_EXIT) != 0;
+  if (!is_exit || body.is_whole()) body.payload(payload);
+  // Our aliases take only replies. So an exit signal to anything but a pid is read as one to its
+  // own sender, which is no process of this node.
+  if (is_exit) return Exit2{from, to.is_pid() ? to : from, std::move(payload)};
+  if (to.is_reference()) return AliasSend{std::move(from), std::move(to), std::move(payload)};
+  if (to.is_atom()) return RegSend{std::move(from), std::move(to), std::move(payload)};
+  return Send{std::move(to), std::move(payload)};
+}
+
 struct Operation {
   const char* name;
   std::size_t arity;
@@ -195,10 +230,7 @@ const Operation* find_operation(std::int64_t op) {
 }
 
 // nullptr: `body` has failed.
-const Operation* read_head(Body& body) {
-  std::size_t arity = 0;
-  std::int64_t op = 0;
-  body.head(arity, op);
+const Operation* checked_operation(Body& body, std::size_t arity, std::int64_t op) {
   if (!body.ok()) return nullptr;
   const Operation* const operation = find_operation(op);
   if (operation == nullptr) {
@@ -215,7 +247,13 @@ const Operation* read_head(Body& body) {
 
 Result<ControlMessage> read_message(Body& body) {
   Result<ControlMessage> message{ControlMessage()};
-  if (const Operation* const operation = read_head(body)) operation->read(body, *message);
+  std::size_t arity = 0;
+  std::int64_t op = 0;
+  body.head(arity, op);
+
+  if (op == ALTACT_SIG_SEND) *message = read_altact_sig_send(body, arity);
+  else if (const Operation* const operation = checked_operation(body, arity, op))
+    operation->read(body, *message);
   body.end();
   if (!body.ok()) message = std::move(body).error();
   return message;

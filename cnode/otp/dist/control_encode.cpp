@@ -77,7 +77,13 @@ struct Append {
     Frame(out, 4, REG_SEND).term(m.from).unused().term(m.to_name).payload(m.message);
   }
   void operator()(const AliasSend& m) {
-    Frame(out, 3, ALIAS_SEND).term(m.from).term(m.alias).payload(m.message);
+    if (out.dialect.altact_sig)
+      Frame(out, 4, ALTACT_SIG_SEND)
+          .number(ALTACT_SIG_FLG_ALIAS)
+          .term(m.from)
+          .term(m.alias)
+          .payload(m.message);
+    else Frame(out, 3, ALIAS_SEND).term(m.from).term(m.alias).payload(m.message);
   }
   void operator()(const MonitorP& m) {
     Frame(out, 4, MONITOR_P).term(m.from).term(m.target).term(m.reference);

@@ -46,14 +46,18 @@ inline constexpr DistFlags kMandatoryFlags25 =
     DFLAG_EXPORT_PTR_TAG | DFLAG_BIT_BINARIES | DFLAG_NEW_FLOATS | DFLAG_UTF8_ATOMS |
     DFLAG_MAP_TAG | DFLAG_BIG_CREATION | DFLAG_HANDSHAKE_23;
 
-// What we offer, besides DFLAG_PUBLISHED for a visible node: what `ei` of OTP 25 offers, and five
+// What we offer, besides DFLAG_PUBLISHED for a visible node: what `ei` of OTP 25 offers, and six
 // more. With DIST_MONITOR_NAME a call to a missing name ends at once. With SPAWN others can use rpc
-// and erpc. With ALIAS the caller's node drops late replies. With FRAGMENTS small messages overtake
-// a large one, and with EXIT_PAYLOAD also a large exit reason, such as the result of an erpc.
+// and erpc. With ALIAS the caller's node drops late replies, and so it does with ALTACT_SIG, which
+// replaces that flag from OTP 28 on. With FRAGMENTS small messages overtake a large one, and with
+// EXIT_PAYLOAD also a large exit reason, such as the result of an erpc.
 inline constexpr DistFlags kOurFlags =
     kMandatoryFlags25 | DFLAG_DIST_MONITOR | DFLAG_SMALL_ATOM_TAGS | DFLAG_UNLINK_ID |
     DFLAG_MANDATORY_25_DIGEST | DFLAG_V4_NC | DFLAG_DIST_MONITOR_NAME | DFLAG_SPAWN | DFLAG_ALIAS |
-    DFLAG_FRAGMENTS | DFLAG_EXIT_PAYLOAD;
+    DFLAG_ALTACT_SIG | DFLAG_FRAGMENTS | DFLAG_EXIT_PAYLOAD;
+
+// A peer that offers either of these takes messages to its aliases.
+inline constexpr DistFlags kAliasFlags = DFLAG_ALIAS | DFLAG_ALTACT_SIG;
 
 // What a peer must offer: our encoder writes these forms whoever reads them.
 inline constexpr DistFlags kRequiredFlags = kMandatoryFlags25;

@@ -53,7 +53,7 @@ void Calls::call(ProcessEntry& self, const Term& to, const Term& request, CallOp
   const bool remote_name = to.is_tuple(2) && !(to[1] == kernel_.identity.node());
   const bool remote = remote_pid || remote_name;
   const bool by_alias =
-      !remote || kernel_.connections.offers(remote_pid ? to.node() : to[1], DFLAG_ALIAS);
+      !remote || kernel_.connections.offers(remote_pid ? to.node() : to[1], kAliasFlags);
   const Term tag = by_alias ? Term::list({atom("alias")}, ref) : ref;
   const Term& caller = !remote && options.on_behalf_of.is_pid() ? options.on_behalf_of : self.pid;
   kernel_.send(self.pid, to, tuple(atom("$gen_call"), tuple(caller, tag), request), Connect::yes);

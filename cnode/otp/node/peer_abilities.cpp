@@ -17,7 +17,7 @@ Term init_process_of(const Peer& peer) { return Term::pid(atom(peer.name), 0, 0,
 
 bool adapt_to_peer(Kernel& kernel, const Peer& peer, ControlMessage& message) {
   const auto offers = [&peer](DistFlags flag) { return (peer.flags & flag) != 0; };
-  if (std::holds_alternative<AliasSend>(message)) return offers(DFLAG_ALIAS);
+  if (std::holds_alternative<AliasSend>(message)) return offers(kAliasFlags);
   if (const auto* const monitor = std::get_if<MonitorP>(&message))
     return offers(flag_to_monitor(monitor->target));
   if (const auto* const demonitor = std::get_if<DemonitorP>(&message))

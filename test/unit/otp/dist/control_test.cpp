@@ -134,6 +134,37 @@ TEST(ControlMessages, ATraceTokenIsReadOver) {
   ASSERT_TRUE(alias) << alias.error();
 }
 
+TEST(ControlMessages, AnAltactSignalIsReadAsWhatItCarries) {
+  const Term hello = T("hello");
+  const auto body = [&](const Term& flags, const auto&... rest) {
+    return body_of(tuple(integer(37), flags, kFrom, rest...), &hello);
+  };
+  EXPECT_EQ(std::get<AliasSend>(*decode_control(body(integer(4), kRef))).message, hello);
+  EXPECT_EQ(std::get<Send>(*decode_control(body(integer(1), kTo))).to, kTo);
+  EXPECT_EQ(std::get<RegSend>(*decode_control(body(integer(9), atom("rex")))).to_name, atom("rex"));
+  EXPECT_EQ(std::get<Exit2>(*decode_control(body(integer(17), kTo))).reason, hello);
+  EXPECT_EQ(std::get<Exit2>(*decode_control(body(integer(20), kRef))).to, kFrom);
+
+  // These have a trace token, and what a later release may add.
+  EXPECT_EQ(error_of(body(integer(6), kRef, T("{0, label}"))), "understood as ALIAS_SEND");
+  EXPECT_EQ(error_of(body(T("18446744073709551620"), kRef, hello, hello)),
+            "understood as ALIAS_SEND");
+
+  EXPECT_EQ(error_of(body(integer(4))),
+            "ALTACT_SIG_SEND: expected a tuple of at least 4, got one of 3");
+  EXPECT_EQ(error_of(body(integer(4), hello)),
+            "ALTACT_SIG_SEND: expected a reference as To, got hello");
+  EXPECT_EQ(error_of(body(integer(-4), kRef)),
+            "ALTACT_SIG_SEND: expected a non-negative integer as Flags, got -4");
+}
+
+TEST(ControlMessages, AMessageToAnAliasIsAnAltactSignalIfThePeerTakesThose) {
+  const Term hello = T("hello");
+  Bytes frame;
+  encode_control(AliasSend{kFrom, kRef, hello}, frame, {.altact_sig = true});
+  EXPECT_EQ(body_of(frame), body_of(tuple(integer(37), integer(4), kFrom, kRef), &hello));
+}
+
 TEST(ControlMessages, AnUnknownOperationIsRefusedWithItsNumber) {
   EXPECT_EQ(error_of(body_of(tuple(integer(99), kTo))),
             "control message: unknown operation 99 in a tuple of 2");
@@ -191,11 +222,12 @@ TEST(ControlMessages, WhatIsNoPassThroughFrameIsRefused) {
   EXPECT_NE(error_of(from_hex("70836800")).find("got {}"), std::string::npos);
 }
 
-TEST(Flags, OursAreThoseOfEiAndFiveMore) {
+TEST(Flags, OursAreThoseOfEiAndSixMore) {
   constexpr DistFlags kEi = 0x4 | 0x8 | 0x10 | 0x80 | 0x100 | 0x200 | 0x400 | 0x800 | 0x4000 |
                             0x10000 | 0x20000 | 0x40000 | 0x1000000 | 0x2000000 | 0x4000000 |
                             DistFlags{1} << 34;
-  EXPECT_EQ(kOurFlags, kEi | 0x20 | 0x400000 | 0x800000 | DistFlags{1} << 32 | DistFlags{1} << 35);
+  EXPECT_EQ(kOurFlags, kEi | 0x20 | 0x400000 | 0x800000 | DistFlags{1} << 32 | DistFlags{1} << 35 |
+                           DistFlags{1} << 37);
 }
 
 TEST(Flags, TheDigestOfOtp25StandsForAllThatAreRequired) {

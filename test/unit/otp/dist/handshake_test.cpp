@@ -272,7 +272,7 @@ TEST(HandshakeInitiator, SendsItsNameAsOtpDoes) {
   Bytes out;
   a.start(out);
   EXPECT_EQ(out, packet("N" +
-                        from_hex("0000000d07c74fbc"
+                        from_hex("0000002d07c74fbc"
                                  "00000001"
                                  "000b") +
                         kA));

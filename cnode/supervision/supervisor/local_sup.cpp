@@ -17,6 +17,7 @@
 #include "supervision/supervisor/change_request.h"
 #include "supervision/supervisor/failing_children.h"
 #include "supervision/supervisor/listeners.h"
+#include "supervision/supervisor/slow_starts.h"
 #include "supervision/supervisor/spec_writer.h"
 #include "supervision/timers/dispatcher.h"
 #include "worker/server/server_protocol.h"
@@ -88,6 +89,7 @@ void LocalSup::handle_message(ProcessContext& context, const Term& message) {
   } else if (host_->handle_message(context, message)) {
   } else if (sup_->flags.on_demand && activator_->handle_message(context, message)) {
   } else if (editor_->handle_message(context, message)) {
+  } else if (handle_slow_start(context, *sup_, parts_.spec_writer, message)) {
   } else if (message == kSupervisorTimeout) {
     const Instant now = context.time().now;
     const Duration late = now - std::exchange(timer_at_, std::nullopt).value_or(now);
@@ -556,6 +558,7 @@ void LocalSup::dispatch(ProcessContext& context, Call call) {
       return context.reply(from, sup_->servers->load_of(request.id, context.time().now));
     if (request.is(Kind::add_child, Kind::add_child_here) && from.is_tuple(2))
       return add_child(context, from, request.argument());
+    if (request.is(Kind::start_new_child)) watch_for_slow_start(context, *sup_, request.argument());
   }
   carry_out(context, std::move(call));
 }

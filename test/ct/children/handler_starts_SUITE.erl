@@ -9,7 +9,7 @@
 
 suite() -> [{timetrap, {seconds, 60}}].
 
-all() -> [the_next_owner_starts_it, the_last_release_starts_it].
+all() -> [the_next_owner_starts_it, the_last_release_starts_it, a_slow_start_reaches_the_list].
 
 the_next_owner_starts_it(_Config) ->
     [Caller, #{node := Stopping}, #{node := Dying}] = shortcut_kit:ring(["a", "b", "c"]),
@@ -40,6 +40,29 @@ the_last_release_starts_it(_Config) ->
         [New, #{node := Old}] = shortcut_kit:mixed_ring(Root),
         in(New, fun() -> starts(hd(ids_at(handled, Old, 1))) end)
     end).
+
+%% The caller had given up, so nobody called add/1, and the child ended at the next join. The
+%% members' own list lacked a pinned child in the same way.
+a_slow_start_reaches_the_list(_Config) ->
+    [Caller, #{node := Owner} = Other] = shortcut_kit:ring(["a", "b"]),
+    in(Caller, fun() ->
+        [Id] = ids_at(handled, Owner, 1),
+        Start = {?MODULE, start_when_told, [self()]},
+        Specs = [{handled, spec(Id, Start)}, {listed, #{id => 1, start => Start, node => Owner}}],
+        Requests = [async(fun() -> supervisorring:start_child(Sup, Spec) end)
+                    || {Sup, Spec} <- Specs],
+        [?assertEqual({error, child_server_timeout}, Request()) || Request <- Requests],
+
+        [receive {starting, Pid} -> Pid ! go end || _ <- Specs],
+        eventually:eventually(fun shortcut_kit:get_all/0, [spec(Id, Start)], 10000)
+    end),
+
+    Named = fun() -> maps:get(named, supervisorring:explain(listed, 1)) end,
+    eventually:eventually(Other, Named, true, 10000).
+
+start_when_told(Observer) ->
+    Observer ! {starting, self()},
+    receive go -> shortcut_kit:start_link() end.
 
 %% Each refusal is the owner's, and leaves the handler's list as it is.
 starts(Id) ->

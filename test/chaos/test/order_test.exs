@@ -15,14 +15,21 @@ defmodule Chaos.OrderTest do
     assert judge_casts([pause: [:c]], [{2, @second}, {1, @first}]) == []
   end
 
+  test "a cast that waits keeps its order, unless a fault may have changed the owner" do
+    swapped = [{2, @first}, {1, @first}]
+    assert judge_casts([crash: [:c]], swapped, [:one, :one], :cast) == [:order]
+    assert judge_casts([drain: [:a]], swapped, [:one, :one], :cast) == [:order]
+    assert judge_casts([pause: [:a]], swapped, [:one, :one], :cast) == []
+  end
+
   test "the casts of different callers have no order" do
     assert judge_casts([pause: [:a]], [{2, @first}, {1, @first}], [:one, :other]) == []
   end
 
-  defp judge_casts(events, runs, callers \\ [:one, :one]) do
+  defp judge_casts(events, runs, callers \\ [:one, :one], name \\ :async_cast) do
     casts =
       for {caller, value} <- Enum.with_index(callers, 1),
-          do: Map.put(operation(110 + value, :async_cast, :ok, value), :caller, caller)
+          do: Map.put(operation(110 + value, name, :ok, value), :caller, caller)
 
     applied =
       for {{value, instance}, at} <- Enum.with_index(runs, 160),

@@ -30,6 +30,17 @@ defmodule Chaos.Check.Order do
 
   # Amid a fault, a fenced instance may still handle its mailbox after its successor has started.
   defp must_be_ordered?(history, request, run, next_run) do
-    run.instance == next_run.instance or healthy?(history, history.child, request.began, run.at)
+    healthy? = healthy?(history, history.child, request.began, run.at)
+    may_not_run? = history.child.on_demand or not healthy?
+
+    (run.instance == next_run.instance or healthy?) and
+      not (request.name == :cast and may_not_run? and owner_may_change?(history, request, run))
+  end
+
+  # A cast that waits is left with the owner of a child that does not run. If the owner then
+  # changes, it is passed on late, as the reference says.
+  defp owner_may_change?(history, request, run) do
+    events = Enum.flat_map(rounds(history, request.began, run.at), & &1.events)
+    Enum.any?(events, &(&1.type != :crash))
   end
 end

@@ -97,13 +97,16 @@ defmodule Chaos.Load do
 
     spawn(fn ->
       Process.sleep(delay_ms)
-      if name == :async_cast, do: stream(child), else: perform(child, name, @timeout_ms)
+
+      if name in [:async_cast, :cast],
+        do: stream(child, name),
+        else: perform(child, name, @timeout_ms)
     end)
   end
 
   # The gaps let a cast find the earlier ones queued, under way or handled.
-  defp stream(child) do
-    for name <- [:async_cast, :async_cast, Enum.random([:async_cast, :cast, :call])] do
+  defp stream(child, cast) do
+    for name <- [cast, cast, Enum.random([:async_cast, :cast, :call])] do
       perform(child, name, @timeout_ms)
       Process.sleep(Enum.random([0, 0, 2, 30]))
     end

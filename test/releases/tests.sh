@@ -37,14 +37,13 @@ public_suites() {
 
 # Compiles the suites that it reads, and what all suites share.
 compile_suites() {
-  local app=$tree/_build/test/lib/supervisorring suite sources
+  local ebin=$tree/_build/test/ct suite sources
   mapfile -t sources < <(find "$tree/test/ct" -maxdepth 2 -name '*.erl' ! -name '*_SUITE.erl')
   while read -r suite; do sources+=("$tree"/test/ct/*/"$suite".erl); done
 
-  mkdir -p "$app/test"
-  cp -r "$tree/test/ct" "$app/test"
-  ln -s "$root/_build/default/lib/supervisorring/ebin" "$root/priv" "$app"
-  erlc -W0 -pa "$app/ebin" -o "$app/test/ct" "${sources[@]}"
+  mkdir -p "$ebin"
+  ERL_LIBS=$root/_build/default/lib${ERL_LIBS:+:$ERL_LIBS} \
+    erlc -W0 +debug_info -pa "$ebin" -o "$ebin" "${sources[@]}"
   (cd "$tree/test/legacy" && MIX_ENV=prod mix compile >/dev/null)
   elixir -e 'IO.write(:code.lib_dir(:elixir))' >"$tree/_build/test/elixir_lib"
 }
@@ -81,7 +80,7 @@ run_part() {
   case $1 in
     guides) cd test/elixir && mix test test/documents_test.exs ;;
     elixir) cd test/elixir && mix test test/{library,members,user_sup}_test.exs ;;
-    servers) elixir test/servers/server_test.exs ;;
+    servers) elixir test/elixir/server_test.exs ;;
     shop) elixir test/example/ticket_shop.exs ;;
     *) test/ct/suite.sh "$1" ;;
   esac

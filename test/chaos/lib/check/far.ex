@@ -7,7 +7,7 @@ defmodule Chaos.Check.Far do
   alias Chaos.Child
 
   # The bad requests and children of the load cause these.
-  @deliberate [:servers_failing, :children_failing]
+  @deliberate [:servers_failing, :children_failing, :children_sent_back]
 
   @spec check(struct()) :: [map()]
   def check(history) do

@@ -415,7 +415,9 @@ void EmbeddedStore::write(ProcessContext& context, const Child& child, const Par
   Epoch epoch = epochs_.least_for(*record);
   if (how != Consistency::older) epoch = std::max(epoch, epoch_of_writes(views_.view()->number));
   else if (own.writes == 0 || epoch == Epoch::none) epoch = next(epoch);
-  store::Write write{record->key, {{epoch, next_number(versions, epoch), value.state}}};
+  const std::int64_t number =
+      how == Consistency::branching ? next_in_history(versions) : next_number(versions, epoch);
+  store::Write write{record->key, {{epoch, number, value.state}}};
   if (how == Consistency::branching) write.replaces = basis;
   const store::Version* const base = to_continue(versions, basis, how);
   // The branch of a stale instance has no side rows, and a merge may keep that one.

@@ -312,6 +312,7 @@ class Holdings::OfSupervisor final : public SavedStates {
     for (const store::RecordPtr& record : states(id)) {
       const Holding& own = holder(id);
       Standing part = standing_in(*record, own.basis(record->key.part), how);
+      if (part == Standing::diverged && gives_way(id, *record)) part = Standing::stale;
       if (part == Standing::stale && is_known(own, record->key.part)) return part;
       if (part == Standing::stale) part = Standing::latest;
       worst = std::max(worst, part);
@@ -369,6 +370,15 @@ class Holdings::OfSupervisor final : public SavedStates {
     store::Records records = holdings_.records_of(child(id));
     std::erase_if(records, [](const auto& each) { return each->key.part == kEpochPart; });
     return records;
+  }
+
+  // Without a conflict function, the running instance would prevail over a longer history. A server
+  // on demand has saved all that it has, so it can start again from that one.
+  bool gives_way(const Term& id, const store::Record& record) const {
+    const Basis& basis = holder(id).basis(record.key.part);
+    return holdings_.tables_.is_unlisted(child(id)) &&
+           to_restore(record.versions, basis, Consistency::branching)->number <
+               to_restore(record.versions, {}, Consistency::branching)->number;
   }
 
   // False: the instance may only seem stale, because this member lags or did when it began.

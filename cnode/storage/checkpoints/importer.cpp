@@ -139,7 +139,11 @@ void Importer::import_state(ProcessContext& context, StateImport job, Answer the
     // A blank record of this view has the epoch of such a write, so the number has to decide.
     const bool shares_epoch =
         overwrite == Overwrite::no && has_state(*record) && epoch >= epoch_of_writes(view->number);
-    const std::int64_t number = next_number(record->versions, epoch) - (shares_epoch ? 1 : 0);
+    const bool counts_writes =
+        overwrite == Overwrite::no && consistency_in(view) == Consistency::branching;
+    const std::int64_t number = counts_writes
+                                    ? next_in_history(record->versions) - 1
+                                    : next_number(record->versions, epoch) - (shares_epoch ? 1 : 0);
 
     const auto dot =
         records_.write_for_holder(in, {.key = key,

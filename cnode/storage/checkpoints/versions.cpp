@@ -43,6 +43,11 @@ std::int64_t next_number(const store::Versions& versions, Epoch epoch) {
   return number + 1;
 }
 
+// The number 1 is left to an import, which a concurrent first write has to outrank.
+std::int64_t next_in_history(const store::Versions& versions) {
+  return std::max<std::int64_t>(next_number(versions, Epoch::none), 2);
+}
+
 const store::Version* to_restore(const store::Versions& versions, const Basis& basis,
                                  Consistency consistency) {
   if (consistency == Consistency::fenced) return best(versions, by_epoch);

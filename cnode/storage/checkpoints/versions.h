@@ -39,6 +39,9 @@ bool has_state(const store::Record&);
 Epoch highest_epoch(const store::Versions&);
 // Returns the number of the next write under that epoch.
 std::int64_t next_number(const store::Versions&, Epoch);
+// Returns that of the next write under `keep_all`. It counts the writes whatever their epochs are,
+// so the longer of two histories has the higher number.
+std::int64_t next_in_history(const store::Versions&);
 // Returns the version from which a new instance starts, or null. It prefers one of `basis`.
 const store::Version* to_restore(const store::Versions&, const Basis& basis, Consistency);
 // Returns the version whose side rows the next write keeps, or null. After a merge that is the

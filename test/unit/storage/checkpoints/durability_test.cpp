@@ -48,5 +48,37 @@ TEST(Durability, WithSyncAPowerCutTakesNothing) {
   EXPECT_NE(lost_in_a_power_cut(false, milliseconds(700), 5), Duration::min());
 }
 
+// A member that started first had a higher view, so its one write outranked twenty.
+TEST(Durability, TheLongerHistorySurvivesAStartInAnotherOrder) {
+  sim::SimClusterOptions options{.children = 0, .keeps_list = true, .registered = false};
+  options.has_conflict = false;
+  options.states_on_disk = true;
+  options.passivate_after = seconds(60);
+  SimCluster cluster(options);
+  const auto stop = [&](const std::string& name) {
+    cluster.leave(name);
+    ASSERT_TRUE(cluster.run_until([&] { return !cluster.runs(name); }, seconds(30)));
+  };
+  start_all(cluster);
+  const std::vector<std::string> ids{"s1", "s2", "s3", "s4", "s5", "s6", "s7", "s8", "s9"};
+  for (const std::string& id : ids) ASSERT_EQ(cluster.increment(kNames[0], id), 1);
+  stop(kNames[2]);
+  stop(kNames[1]);
+  for (int i = 1; i <= 20; ++i) {
+    for (const std::string& id : ids) ASSERT_EQ(cluster.increment(kNames[0], id), i + 1);
+    ASSERT_EQ(cluster.increment(kNames[0], "new"), i);
+  }
+  stop(kNames[0]);
+
+  cluster.start(kNames[2]);
+  cluster.advance(seconds(15));
+  for (const std::string& id : ids) ASSERT_EQ(cluster.increment(kNames[2], id), 2);
+  ASSERT_EQ(cluster.increment(kNames[2], "new"), 1);
+  for (const std::string& name : {kNames[1], kNames[0]}) cluster.start(name, kNames[2]);
+  cluster.advance(seconds(15));
+  for (const std::string& id : ids) EXPECT_EQ(cluster.count(kNames[2], id), 21) << id;
+  EXPECT_EQ(cluster.count(kNames[2], "new"), 20);
+}
+
 }  // namespace
 }  // namespace supervisorring::durability_test

@@ -59,6 +59,7 @@ add_test(NAME ringsim_rows_of_a_candidate COMMAND ringsim
 set_tests_properties(ringsim_rows_of_a_candidate PROPERTIES
   FAIL_REGULAR_EXPRESSION "instance ended: shutdown: not_saved: superseded")
 add_test(NAME ringsim_durable COMMAND ringsim --class durable --seed 1 --seeds 30)
+add_test(NAME ringsim_disasters COMMAND ringsim --class disasters --seed 1 --seeds 24)
 add_test(NAME ringsim_lasting COMMAND ringsim --class lasting --seed 1 --seeds 20)
 # The reads of a member begin to fail while another one checks its file.
 add_test(NAME ringsim_lasting_50380 COMMAND ringsim --class lasting --seed 50380)

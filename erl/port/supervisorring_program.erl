@@ -163,7 +163,12 @@ command(Port, Frame) ->
 -spec short_lives(reason(), LivedMs :: integer(), Before :: non_neg_integer()) -> non_neg_integer().
 short_lives({cannot_start, _, _}, _Lived, Short) -> max(Short + 1, ?SHORT_LIVES);
 short_lives({refused, _}, _Lived, _Short) -> ?SHORT_LIVES + 10;
-short_lives({halt, _, _}, _Lived, _Short) -> ?SHORT_LIVES + 10;
+%% A superseded member ends its program only so that the next one sets the data aside.
+short_lives({halt, _Status, Why}, _Lived, Short) ->
+    case is_binary(Why) andalso string:prefix(Why, "the cluster has been recovered") =/= nomatch of
+        true -> Short + 1;
+        false -> ?SHORT_LIVES + 10
+    end;
 short_lives(_Reason, Lived, Short) when Lived < ?SHORT_LIFE_MS -> Short + 1;
 short_lives(_Reason, _Lived, _Short) -> 0.
 

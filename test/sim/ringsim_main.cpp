@@ -3,7 +3,7 @@
 //   ringsim [--seed N] [--seeds COUNT]   lives with these seeds; --fresh adds one of a new seed
 //     [--nodes M|M-N] [--legacy L] [--beams B] [--steps K]
 //     [--class calm|killed|wild|stateful|parted|servers|deploys|mixed|bank|bank-without-receipts
-//              |durable|lasting]
+//              |durable|lasting|disasters]
 //                                        else these follow from the seed
 //     [--policy keep-all|quorum]         what members do in a partition
 //     [--split]                          great clusters are split in two as well
@@ -70,7 +70,7 @@ std::string text(const char* format, Values... values) {
       "usage: ringsim [--seed N] [--seeds COUNT] [--nodes M|M-N] [--legacy L] [--beams B] [--steps "
       "K] [--class "
       "calm|killed|wild|stateful|parted|servers|deploys|mixed|bank|bank-without-receipts|durable"
-      "|lasting] "
+      "|lasting|disasters] "
       "[--policy keep-all|quorum] [--split] "
       "[--fresh] "
       "[--twice] "
@@ -125,7 +125,7 @@ Options read(int count, char** arguments) {
        options.kind != "killed" && options.kind != "stateful" && options.kind != "parted" &&
        options.kind != "servers" && options.kind != "deploys" && options.kind != "mixed" &&
        options.kind != "durable" && options.kind != "lasting" && options.kind != "bank" &&
-       options.kind != "bank-without-receipts"))
+       options.kind != "bank-without-receipts" && options.kind != "disasters"))
     usage();
   return options;
 }
@@ -137,6 +137,7 @@ const char* checkpoints_of(const ScenarioOptions& scenario) {
 }
 
 const char* kind_of(const ScenarioOptions& scenario) {
+  if (scenario.disasters) return "disasters";
   if (scenario.disk_faults) return scenario.lasting ? "lasting" : "durable";
   if (scenario.bank != Bank::none)
     return scenario.bank == Bank::sound ? "bank" : "bank-without-receipts";
@@ -178,7 +179,7 @@ void vary_servers(ScenarioOptions& scenario, const Options& options) {
   const auto beams = static_cast<int>(random.below(static_cast<std::uint64_t>(scenario.nodes) + 1));
   scenario.beams = options.beams >= 0 ? std::min(options.beams, scenario.nodes) : beams;
   if (options.policy.empty()) scenario.quorum = scenario.seed % 8 != 0;
-  scenario.quorum = scenario.quorum || scenario.deploys;
+  scenario.quorum = scenario.quorum || scenario.deploys || scenario.disasters;
   scenario.registered = scenario.migrates = false;
   scenario.states_on_disk = true;
   scenario.sync = random.percent(30);
@@ -241,8 +242,9 @@ ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
   scenario.has_rows = kind == "bank" || (kind == "durable" && seed % 2 == 0);
   scenario.mixed = kind == "mixed";
   scenario.clock_faults = scenario.bank == Bank::sound && seed % 2 == 1;
-  scenario.servers =
-      kind == "servers" || scenario.mixed || scenario.deploys || scenario.bank != Bank::none;
+  scenario.disasters = kind == "disasters";
+  scenario.servers = kind == "servers" || scenario.disasters || scenario.mixed ||
+                     scenario.deploys || scenario.bank != Bank::none;
   if (scenario.servers) vary_servers(scenario, options);
   else vary(scenario, options);
   if (options.trace) scenario.trace = [](const std::string& line) { std::puts(line.c_str()); };

@@ -15,6 +15,7 @@
 #include "check_updates.h"
 #include "describe.h"
 #include "sim_state_disk.h"
+#include "supervisorring/exit_status.h"
 
 namespace supervisorring::sim {
 
@@ -85,6 +86,7 @@ ScenarioResult Scenario::live(std::uint64_t seed) {
   if (has_spare(options_)) restart_spares();
   if (options_.parted || options_.servers) {
     if (options_.parted) live_parted();
+    else if (options_.disasters) live_through_disaster();
     else if (options_.disk_faults) live_with_disk_faults();
     else live_servers();
     cluster_.network().on_effect({});
@@ -323,8 +325,13 @@ void Scenario::observe(const std::string& node, const Effect& effect) {
   if (const auto* file = std::get_if<PersistFile>(&effect)) hash(file->content);
   if (const auto* halt = std::get_if<HaltNode>(&effect)) {
     const bool is_condemned = options_.lasting && cluster_.states_of(node).is_condemned();
+    // The classes without servers may lose a quorum of disks, or remove voters by force.
+    const bool is_superseded =
+        (returned_.contains(node) || !options_.servers) && halt->why.starts_with(kSuperseded);
+    const bool is_removed = returned_.contains(node) && halt->status == to_int(ExitStatus::removed);
     const auto wrong = check_halt(node, *halt, leaving_.contains(node), faults());
-    if (wrong && !is_condemned) fail("halt", *wrong);
+    if (wrong && !is_condemned && !is_superseded && !is_removed) fail("halt", *wrong);
+    if (is_superseded) restart_later(node, Files::kept, milliseconds(100), seconds(2));
     memory_lost(node);
   }
   if (!options_.trace) return;

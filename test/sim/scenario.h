@@ -1,6 +1,6 @@
 // Scenario: a cluster's life from one seed: faults, an end of all faults, and then the checks.
 //
-// run() lives it. There are ten classes of lives:
+// run() lives it. There are these classes of lives:
 //
 //   calm      members join, leave and start again, starts fail, and all members pause at once; no
 //             counter may lose an answered increment
@@ -18,6 +18,8 @@
 //             power, and they return in any order. It has rows for even seeds
 //   lasting   the same bank, where links and disks stay broken for minutes, and a quorum has to
 //             serve meanwhile
+//   disasters servers under quorum go through a recovery of the runbook, and then the old disks
+//             come back. They may change nothing that the recovered ring has
 //
 // Counters are incremented in all but parted lives. Without legacy members, some are drained too,
 // and users add and delete children that the members keep a list of. The first member keeps its
@@ -74,8 +76,9 @@ struct ScenarioOptions {
   bool disk_faults = false;  // REQUIRES: `bank`, `quorum` and `states_on_disk`
   bool lasting = false;      // REQUIRES: `disk_faults`
   bool busy = false;  // The only fault is a load of large states. REQUIRES: `lasting`, no `beams`
-  int cluster_size = 0;  // of `servers`
-  bool quorum = false;   // what a partition does
+  bool disasters = false;  // REQUIRES: `servers` and `quorum`
+  int cluster_size = 0;    // of `servers`
+  bool quorum = false;     // what a partition does
   // As in SimClusterOptions.
   bool saves = false, registered = true, stop_first = false, migrates = true;
   bool states_on_disk = false;
@@ -219,6 +222,26 @@ class Scenario {
   Names ready_members();
   Voters latest_voters();
 
+  // scenario_disasters.cpp
+  using Group = std::vector<std::string>;
+  void live_through_disaster();
+  void recover_by_force();
+  void recover_without_volumes();
+  void recover_from_backup();
+  void copy_for_staging();
+  void force_obsolete_disk();
+  Group lose_quorum();
+  void force_out(const std::string& by, const Group& lost);
+  Group some_of(Group);
+  void start_among(const std::string& name, const Group& others);
+  Group start_apart(Group disks);
+  void let_serve(const Group& old);
+  void meet(const Group& old);
+  void expect_to_join(const Group& old);
+  void change_state(const std::string& id);
+  void change_and_delete();
+  void check_states();
+
   // scenario_mixed.cpp
   bool can_lose_c_nodes() const;
   void kill_c_nodes();
@@ -293,6 +316,9 @@ class Scenario {
   Instant next_removal_{};
   bool is_disturbed_ = false, disturbances_paused_ = false;
   std::vector<std::string> replaced_;  // they still have their directories
+  std::set<std::string> returned_;     // They have started on old disks after a disaster.
+  std::map<std::string, std::vector<Term>> journals_;  // what that ring has acknowledged, by id
+  std::int64_t last_change_ = 0;
   std::vector<std::string> called_ids_ = cluster_.ids();
   bool faults_ = true;
   Instant next_kill_{};

@@ -6,6 +6,7 @@
 #include "beam_shim.h"
 #include "otp/dist/frame.h"
 #include "otp/node/ring_time.h"
+#include "sim_disk.h"
 #include "supervision/member/shared_state.h"
 #include "supervision/port/port_supervision.h"
 #include "worker/threads/inline_worker_pool.h"
@@ -261,6 +262,10 @@ class BeamPort : public Process {
   }
 
   void halt(ProcessContext& context, const Term& order) {
+    if (order[2].bytes().starts_with(kSuperseded)) {
+      shim_->config.on_superseded();
+      return beam_kill_program(context, Duration());
+    }
     if (program_->composition->has_left_its_data()) shim_->config.on_data_left();
     context.halt(static_cast<int>(order[1].to_int64()), std::string(order[2].bytes()));
   }

@@ -23,6 +23,8 @@ struct BeamConfig {
   std::function<CompositionConfig()> configure;
   // Called when the program halts with Composition::has_left_its_data().
   std::function<void()> on_data_left;
+  // Called when it halts because its cluster is superseded. The next program starts at once.
+  std::function<void()> on_superseded;
 
   bool is_on_demand() const { return flags.is_map() && flags.find("on_demand") != nullptr; }
 };

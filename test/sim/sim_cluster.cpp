@@ -143,9 +143,9 @@ class Asker : public Process {
 
 SimCluster::SimCluster(SimClusterOptions options) : options_(options), net_(options.seed) {
   if (!options_.has_files) return;
-  net_.write_views_by([this](const std::string& name, Bytes content) {
+  net_.write_views_by([this](const std::string& name, const std::string& file, Bytes content) {
     static_cast<SimViewFile*>(disk_of({name, StoredMap::views}))
-        ->write(std::move(content), net_.files(name));
+        ->write(file, std::move(content), net_.files(name));
   });
 }
 
@@ -338,7 +338,8 @@ void SimCluster::start_beam(const std::string& name, const std::vector<std::stri
   make_beam(net_.add_node(name),
             {atom(kSupervisor), atom("my_sup"), init[0], init[1], options_.migrates,
              member.counters, [this, name, join] { return configure(name, join); },
-             [this, name] { left_data_.insert(name); }});
+             [this, name] { left_data_.insert(name); },
+             [this, name] { for_disks_of(name, &SlowDisk::crash); }});
   net_.start(name);
 }
 

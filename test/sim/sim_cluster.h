@@ -256,6 +256,7 @@ class SimCluster {
   std::map<std::string, Duration> disk_delays_;
   std::map<std::string, DiskFault> disk_faults_;
   std::map<std::string, DirectoryId> directories_;
+  std::int64_t last_directory_ = 0;
   std::set<std::string> left_data_;
   std::set<DiskName> writing_;  // the disks that have writes under way
   std::map<std::string, std::unique_ptr<Member>> members_;

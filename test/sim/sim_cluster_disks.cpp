@@ -25,6 +25,15 @@ void SimCluster::read_files(const std::string& name, CompositionConfig& config) 
       kRingFactsFileName, [](const Bytes& content) { return read_ring_facts(content); },
       config.ring.facts);
   read(kViewFileName, read_view_file, config.views);
+  if (config.views) read(kLineageFileName, read_lineage_file, config.views->lineage);
+  if (config.views && config.views->is_superseded()) {
+    lose_list(name);
+    files.erase(kMarksFileName);
+    files.erase(kBehindFileName);
+    config.views = config.views->emptied();
+    files[kViewFileName] = write_view_file(*config.views);
+  }
+  if (options_.has_files) directories_.try_emplace(name, DirectoryId{++last_directory_});
   config.directory = directories_[name];
   config.has_files = options_.has_files;
   read(kMarksFileName, read_marks_file, config.marks);
@@ -108,7 +117,7 @@ void SimCluster::write_disks() {
     if (fault_of(each) == DiskFault::full) disk.fail_next();
     else result = integer(disk.finish_next());
     if (map == StoredMap::views && result.is_int64())
-      result = binary(net_.files(name).at(kViewFileName));
+      result = binary(static_cast<SimViewFile&>(disk).last_written());
     if (!disk.next()) writing_.erase(each);
     net_.run(name, [composition = members_.at(name)->composition.get(), map = map,
                     result](ProcessContext& context) {
@@ -121,8 +130,7 @@ void SimCluster::write_disks() {
 void SimCluster::copy_directory(const std::string& from, const std::string& to, Volume volume) {
   const auto files = net_.files(from);
   net_.files(to) = files;
-  directories_[to] =
-      volume == Volume::moved ? directories_[from] : DirectoryId{std::ssize(directories_)};
+  directories_[to] = volume == Volume::moved ? directories_[from] : DirectoryId{++last_directory_};
   static_cast<SimDisk*>(disk_of({to, StoredMap::children}))->copy_from(disk(from));
   copy_checkpoints(from, to);
 }

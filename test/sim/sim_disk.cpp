@@ -16,9 +16,12 @@ void SimDisk::write(std::int64_t number, std::vector<replica::Row> rows) {
   begin(number, [this, rows = std::move(rows)] { put(on_disk_, rows), ++transactions_; });
 }
 
-void SimViewFile::write(Bytes content, std::map<std::string, Bytes>& files) {
+void SimViewFile::write(const std::string& file, Bytes content,
+                        std::map<std::string, Bytes>& files) {
   drop_waiting();
-  begin(0, [&files, content = std::move(content)] { files[kViewFileName] = content; });
+  begin(0, [this, &files, file, content = std::move(content)] {
+    files[file] = last_written_ = content;
+  });
 }
 
 std::vector<replica::Row> SimDisk::rows() const {

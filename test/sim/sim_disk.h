@@ -26,6 +26,8 @@ enum class DiskFault : std::uint8_t {
   full,
 };
 inline constexpr const char* kNoSpace = "no space left on the simulated device";
+// How the halt of a superseded member begins.
+inline constexpr const char* kSuperseded = "the cluster has been recovered without this member";
 
 // The writes that are under way for one file of a member.
 class SlowDisk {
@@ -89,13 +91,18 @@ class SimDisk : public SlowDisk, public ReplicatedLists::Disk {
   bool is_full_ = false;
 };
 
-// The file `views`. As with FileWriter, only the newest content waits behind an open write.
+// The files `views` and `lineage`. As with FileWriter, only the newest content waits behind an open
+// write.
 class SimViewFile final : public SlowDisk {
  public:
   using SlowDisk::SlowDisk;
 
-  void write(Bytes content, std::map<std::string, Bytes>& files);
+  void write(const std::string& file, Bytes content, std::map<std::string, Bytes>& files);
+  const Bytes& last_written() const { return last_written_; }
   void lose() override { crash(); }
+
+ private:
+  Bytes last_written_;
 };
 
 }  // namespace supervisorring::sim

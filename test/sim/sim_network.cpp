@@ -95,8 +95,9 @@ void SimNetwork::set_file(const std::string& node, const std::string& file,
 
 void SimNetwork::write_file(const std::string& node, const std::string& file,
                             std::optional<Bytes> content) {
-  if (file == kViewFileName && write_views_) return write_views_(node, *std::move(content));
-  if (file == kViewFileName) return set_file(node, file, std::move(content));
+  const bool is_awaited = file == kViewFileName || file == kLineageFileName;
+  if (is_awaited && write_views_) return write_views_(node, file, *std::move(content));
+  if (is_awaited) return set_file(node, file, std::move(content));
   const auto known = files_[node].find(file);
   auto before = known == files_[node].end() ? std::nullopt : std::optional(known->second);
   const auto [unwritten, first] = unwritten_[node].try_emplace(file);

@@ -110,8 +110,9 @@ class SimNetwork {
   const std::map<std::string, HaltNode>& halted() const { return halted_; }
   std::uint64_t halts() const { return halts_; }  // ever
   std::map<std::string, Bytes>& files(const std::string& node) { return files_[node]; }
-  // It writes the file `views` from now on.
-  using WriteViews = std::function<void(const std::string& node, Bytes content)>;
+  // It writes the files `views` and `lineage` from now on.
+  using WriteViews =
+      std::function<void(const std::string& node, const std::string& file, Bytes content)>;
   void write_views_by(WriteViews write) { write_views_ = std::move(write); }
   // Called with every effect of every node, before it is carried out.
   void on_effect(std::function<void(const std::string& node, const Effect&)> observer) {

@@ -240,7 +240,7 @@ void Planner::next_supervisor(ProcessContext& context) {
   }
   const Term name = names_.front();
   names_.erase(names_.begin());
-  ask_everybody(context, parts_.ring, name, atom("which_children"),
+  ask_everybody(context, parts_.ring.up(), name, atom("which_children"),
                 [this, name](ProcessContext& later, const std::vector<Term>& lists) {
                   SupervisorState* const sup = parts_.supervisors.find(name);
                   if (sup == nullptr) return next_supervisor(later);

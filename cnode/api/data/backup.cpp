@@ -93,6 +93,8 @@ BackupSteps::Done when_taken(const char* otherwise, const RpcDone& done) {
 }
 
 void begin_restore(ProcessContext& context, BackupSteps& steps, const RpcDone& done) {
+  // The cluster of the backup may still run, or come back.
+  steps.parts().views.keep_apart(context);
   steps.parts().pause.begin_restore(
       context, [&steps, done](ProcessContext& in, const StoreResult& set) {
         if (set)

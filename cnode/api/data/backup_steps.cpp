@@ -40,7 +40,8 @@ void BackupSteps::ask_all(ProcessContext& context, Step step, const Term& argume
   awaited.insert(self);
   const auto round = static_cast<std::int64_t>(context.random() >> 8) | 1;
   for (const Term& node : connected_)
-    if (awaited.contains(node) || parts_.ring.is_up(node))
+    if (awaited.contains(node) ||
+        (parts_.ring.is_up(node) && parts_.views.kinship_of(node) != Kinship::foreign))
       send_step(context, node, round, step, argument);
   rounds_[round] = {std::move(awaited), context.time().now + kBackupStepTimeout, std::move(then)};
   take(context, step, argument, [this, round, self](ProcessContext& in, bool is_taken) {
@@ -148,6 +149,8 @@ std::optional<Result<bool>> BackupSteps::handle(ProcessContext& context, const T
     return Result<bool>(true);
   }
   if (!body.is_tagged("backup_step", 4)) return std::nullopt;
+  // Release 0.8 also asks the members of other clusters.
+  if (parts_.views.kinship_of(node) == Kinship::foreign) return Result<bool>(true);
   const auto* const name = std::ranges::find_if(
       kBackupStepNames, [&](const char* each) { return body[2].is_atom(each); });
   if (name == kBackupStepNames.end())

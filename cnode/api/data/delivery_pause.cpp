@@ -58,10 +58,11 @@ std::optional<Term::Pair> DeliveryPause::entry() const {
   return Term::Pair{atom(kDeliveriesEntry), atom(is_set() ? "paused" : "running")};
 }
 
-Result<bool> DeliveryPause::on_hello(ProcessContext& context, const Term& /*node*/,
+Result<bool> DeliveryPause::on_hello(ProcessContext& context, const Term& node,
                                      const Term& entries) {
   const Term* const state = entries.find(kDeliveriesEntry);
-  if (state != nullptr && state->is_atom("paused") && !is_set())
+  if (state != nullptr && state->is_atom("paused") && !is_set() &&
+      views_.kinship_of(node) != Kinship::foreign)
     expected_until_ = context.time().now + kPauseRecordArrives;
   return true;
 }

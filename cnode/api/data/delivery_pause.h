@@ -11,6 +11,7 @@
 
 #include <optional>
 
+#include "cluster/member/current_view.h"
 #include "cluster/member/peer_topic.h"
 #include "placement/owners/child_faults.h"
 #include "storage/interface/spec_store.h"
@@ -19,7 +20,8 @@ namespace supervisorring {
 
 class DeliveryPause final : public PeerTopic {
  public:
-  DeliveryPause(const SpecStore& specs, ChildFaults& records) : specs_(specs), records_(records) {}
+  DeliveryPause(const SpecStore& specs, ChildFaults& records, const CurrentView& views)
+      : specs_(specs), records_(records), views_(views) {}
 
   bool is_set() const;
   // This is also true while the member may lack the record.
@@ -44,6 +46,7 @@ class DeliveryPause final : public PeerTopic {
 
   const SpecStore& specs_;
   ChildFaults& records_;
+  const CurrentView& views_;
   const Term key_ = atom(kFaultsKey), name_ = tuple(atom("$pause"), Term(), integer(0));
   const Term restore_name_ = tuple(atom("$pause"), atom("restore"), integer(0));
   Instant expected_until_{};  // Another member has the record, which is on its way here.

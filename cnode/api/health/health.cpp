@@ -250,7 +250,12 @@ void HealthAssessment::check_members() {
     degraded("other_policy", node_ + " does not run under its partition policy",
              "it is set to " + setting + ", and runs under " + status_["partitions"].text() +
                  " like its ring; give all members the same setting");
-  if (const auto others = status_["other_cluster"].texts(); !others.empty())
+  if (const auto unrelated = status_["unrelated_cluster"].texts(); !unrelated.empty())
+    degraded("other_cluster", "Nodes of another cluster are connected",
+             "this cluster shares no data with " + phrase::names(unrelated) +
+                 "; stop the nodes of the unwanted cluster, and start them with another cookie, or "
+                 "on empty data directories to make them members");
+  else if (const auto others = status_["other_cluster"].texts(); !others.empty())
     degraded(
         "other_cluster", "Nodes of another cluster are connected",
         "this cluster does not serve the states of " + phrase::names(others) + "; see the log");

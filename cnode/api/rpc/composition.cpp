@@ -45,6 +45,23 @@ CompositionConfig with_first_policy(CompositionConfig config) {
   return config;
 }
 
+// A copy of a directory under another name may be a staging system. It would dial the members of
+// its ring file and merge with them, so it goes by `join` alone.
+CompositionConfig with_own_ring(CompositionConfig config) {
+  if (!config.views || !config.ring.ring_file) return config;
+  const ViewRecord& views = *config.views;
+  LwwSet& nodes = config.ring.ring_file->nodes;
+  config.ring.is_sole_voter = views.cluster != ClusterId::none &&
+                              views.voters.current.size() == 1 && !views.voters.changing() &&
+                              !views.voters.name_of(views.replica).is_nil();
+
+  const bool is_copy = views.directory != DirectoryId::unknown &&
+                       config.directory != DirectoryId::unknown &&
+                       views.directory != config.directory;
+  if (is_copy && !nodes.contains(config.ring.self)) nodes = {};
+  return config;
+}
+
 }  // namespace
 
 struct Composition::Impl {
@@ -87,7 +104,7 @@ struct Composition::Impl {
 Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRuntime& runtime,
                         CompositionConfig given)
     : node(the_node),
-      config(with_first_policy(std::move(given))),
+      config(with_own_ring(with_first_policy(std::move(given)))),
       view(config.ring.self, config.rings),
       supervision(node, view, registry, runtime, top(), config.database),
       nano_ring(with_first_majority(config.ring), view, hooks()),
@@ -102,7 +119,7 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
   supervision.state()->settings.partitions = config.ring.partitions;
   supervision.state()->settings.partitions_setting =
       config.learns_policy ? std::nullopt : std::optional(config.ring.partitions);
-  if (config.ring.ring_file && config.ring.ring_file->nodes.members().size() == 1)
+  if (config.ring.ring_file && config.ring.ring_file->nodes.members().size() <= 1)
     supervision.state()->policy.note_lone_past();
   supervision.state()->connected.set_mode(config.join_mode);
   supervision.state()->settings.nano_ring = &nano_ring;
@@ -266,7 +283,7 @@ void Composition::Impl::define_functions() {
   define_stored_pages(node, *scan, *unowned, proxy);
   define_resolve_id(node, all.faults, *unowned, all.resolver, proxy);
   define_encoded_requests(node);
-  all.topics.push_back(&pause.emplace(all.stores.children, all.faults));
+  all.topics.push_back(&pause.emplace(all.stores.children, all.faults, all.views));
   all.dispatcher.set_bar([this](Instant now) { return pause->bars_deliveries(now); });
   backup_steps.emplace(BackupParts{all.ring, all.settings, all.views, all.stores, all.supervisors,
                                    all.dispatcher, *unowned, *pause});
@@ -340,6 +357,8 @@ Term Composition::Impl::status(ProcessContext& context) const {
     fields.emplace_back(atom("unowned"), data);
   if (pause->is_set()) fields.emplace_back(atom("paused"), atom("true"));
   if (pause->is_of_restore()) fields.emplace_back(atom("restoring"), atom("true"));
+  if (const NodeSet others = supervision.state()->views.unrelated(); !others.empty())
+    fields.emplace_back(atom("unrelated_cluster"), to_term(others));
   if (witness && !witness->loss().empty())
     fields.emplace_back(atom("lost_writes"), binary(witness->loss()));
   if (const std::string error = config.http_error(); !error.empty())

@@ -21,6 +21,12 @@ Term pid_in(const Term& children, const Term& id) {
   return atom("undefined");
 }
 
+std::vector<Term> up_in_cluster(const LookupParts& parts) {
+  std::vector<Term> up = parts.ring.up();
+  std::erase_if(up, [&](const Term& node) { return parts.views.foreign().contains(node); });
+  return up;
+}
+
 // Asks all up members for the child, and takes the first pid. Legacy members send their whole list.
 void ask_where(ProcessContext& context, const LookupParts& parts, const Term& sup, const Term& id,
                ApiAnswer then) {
@@ -28,7 +34,7 @@ void ask_where(ProcessContext& context, const LookupParts& parts, const Term& su
     std::size_t open;
     Term found = atom("undefined");
   };
-  const std::vector<Term> up = parts.ring.up();
+  const std::vector<Term> up = up_in_cluster(parts);
   if (up.empty()) return then(context, atom("undefined"));
 
   const auto search = std::make_shared<Search>(Search{up.size()});
@@ -130,7 +136,7 @@ void api_which_children(ProcessContext& context, const LookupParts& parts, const
           Term::list(children_without_owner(parts.resolver, parts.views, *known, lists)));
     done(concatenated(lists));
   };
-  ask_everybody(context, parts.ring, sup, atom("which_children"), answer);
+  ask_everybody(context, up_in_cluster(parts), sup, atom("which_children"), answer);
 }
 
 }  // namespace
@@ -148,14 +154,13 @@ Term summed(const std::vector<Term>& proplists) {
   return Term::map(std::move(sums));
 }
 
-void ask_everybody(ProcessContext& context, const RingView& ring, const Term& sup,
+void ask_everybody(ProcessContext& context, const std::vector<Term>& up, const Term& sup,
                    const Term& request,
                    std::function<void(ProcessContext&, std::vector<Term>)> then) {
   struct Answers {
     std::size_t open;
     std::vector<Term> values;
   };
-  const std::vector<Term>& up = ring.up();
   if (up.empty()) return then(context, {});
   const auto answers = std::make_shared<Answers>(Answers{up.size(), {}});
   for (const Term& node : up) {
@@ -191,7 +196,7 @@ void define_lookups(Node& node, const LookupParts& parts) {
   });
   define("count_children", 1, [parts](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!a[0].is_atom()) return done(RpcError{atom("error"), atom("badarg")});
-    ask_everybody(ctx, parts.ring, a[0], atom("count_children"),
+    ask_everybody(ctx, up_in_cluster(parts), a[0], atom("count_children"),
                   [done](ProcessContext&, std::vector<Term> lists) { done(summed(lists)); });
   });
 }

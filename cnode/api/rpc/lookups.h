@@ -28,8 +28,9 @@ struct LookupParts {
 };
 void define_lookups(Node&, const LookupParts&);
 
-// Asks the local supervisors of all up members at once. `then` gets the lists that came in time.
-void ask_everybody(ProcessContext&, const RingView&, const Term& sup, const Term& request,
+// Asks the local supervisors of these members at once. `then` gets the lists that came in time.
+void ask_everybody(ProcessContext&, const std::vector<Term>& up, const Term& sup,
+                   const Term& request,
                    std::function<void(ProcessContext&, std::vector<Term>)> then);
 
 // Adds up answers to count_children, and returns a map.

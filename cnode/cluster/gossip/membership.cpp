@@ -435,11 +435,12 @@ void Membership::start(Time time) {
   }
   if (!config_.ring_file) me_.nodes.put(me_.self, time.wall);
   sets_changed(config_.ring_file ? "according to the ring file" : "since it has started", time);
-  candidates_.wait_for_ever(joins() && !can_be_found_ && !knows_others());
+  candidates_.wait_for_ever(joins() && !may_start_alone());
   begin_asking(time);
 }
 
-bool Membership::knows_others() const {
+bool Membership::may_start_alone() const {
+  if (can_be_found_ || config_.is_sole_voter) return true;
   const std::vector<Term> members = me_.nodes.members();
   return std::ranges::any_of(members, [this](const Term& each) { return each != me_.self; });
 }
@@ -451,7 +452,7 @@ void Membership::looked_up(std::vector<Term> members, Time time) {
     for (const Term& node : config_.join)
       if (!me_.nodes.is_member(node) && !evidence_.is_asked(node)) verdicts_.ask(node);
   if (me_.phase != Phase::asking) return;
-  candidates_.wait_for_ever(!can_be_found_ && !knows_others());
+  candidates_.wait_for_ever(!may_start_alone());
   begin_asking(time);
 }
 

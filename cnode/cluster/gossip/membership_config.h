@@ -15,6 +15,8 @@ struct MembershipConfig {
   Term self;               // "a@b", an atom
   std::vector<Term> join;  // --join: members to go in by, whichever answers
   bool looks_up = false;   // --join dns: Membership::looked_up() tells of more
+  // The member is a quorum by itself, so it does not wait for ever for those that it could join.
+  bool is_sole_voter = false;
   std::optional<RingFile> ring_file;
   std::optional<RingFacts> facts;
   std::optional<HashFormat> format;  // --otp

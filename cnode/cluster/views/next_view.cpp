@@ -113,6 +113,28 @@ bool is_change_over(const Voters& voters, const Promises& promises, const ViewRu
   return rules.last == voters.stamp && voters.has_quorum(caught_up);
 }
 
+// The disks that are left out may be a quorum of their own, which knows nothing of this view.
+Succession succession_of(Voters voters, const Promises& promises) {
+  const auto any = [&](const auto& holds) { return !members_where(promises, holds).empty(); };
+  if (!voters.exist())
+    return any([](const Promise& each) { return each.founding == Founding::ordered; })
+               ? Succession::forks
+               : Succession::continues;
+
+  NodeSet recorded = members_of(promises);
+  for (const Term& node : follow_renames(voters, promises)) recorded.erase(node);
+  const auto is_forced = [&](const Term& node) {
+    return !promises.contains(node) && voters.includes(node);
+  };
+  const bool uses_force =
+      any([&](const Promise& each) { return std::ranges::any_of(each.forced_out, is_forced); });
+  if (!uses_force && voters.has_quorum(recorded)) return Succession::continues;
+
+  const bool has_original =
+      any([&](const Promise& each) { return each.voters.ring == voters.ring && !each.is_copy; });
+  return has_original ? Succession::supersedes : Succession::forks;
+}
+
 // The view that ends a change begins the next. So voters that are not changing are as wanted.
 Result<Voters> continued_voters(Voters voters, const Promises& promises, const ViewRules& rules,
                                 std::vector<std::string>& warnings) {
@@ -157,17 +179,6 @@ Result<Voters> founded_voters(Founding founding, const Promises& promises, const
                "Only for a new, empty cluster, run ringnode bootstrap"};
 }
 
-// Voters that are all here with their records have completed their founding, maybe under a smaller
-// cluster_size. The ring's other nodes then count too, since those of a younger cluster join only
-// once this one serves.
-std::size_t nodes_that_count(Voters voters, const Promises& promises, const ViewRules& rules) {
-  follow_renames(voters, promises);
-  const NodeSet intact = members_where(
-      promises, [&](const Promise& promise) { return promise.voters.ring == voters.ring; });
-  const bool are_all_here = voters.exist() && absent_voters(voters, intact).empty();
-  return std::max(promises.size(), are_all_here ? rules.nodes.size() : 0);
-}
-
 Result<Voters> next_voters(const Voters& before, ViewNumber number, const Promises& promises,
                            const ViewRules& rules, std::vector<std::string>& warnings) {
   const auto any = [&](const auto& holds) { return !members_where(promises, holds).empty(); };
@@ -177,11 +188,12 @@ Result<Voters> next_voters(const Voters& before, ViewNumber number, const Promis
                                : founded_voters(founding, promises, rules);
   if (!voters) return voters;
   // Until a view has been active, the voters may be those of a founding that did not complete.
-  const bool is_trusted = founding == Founding::ordered || any([](const Promise& each) {
+  const bool is_trusted = (before.exist() && rules.is_founded) || founding == Founding::ordered ||
+                          any([](const Promise& each) {
                             return each.complete != ViewNumber::none || !each.forced_out.empty();
                           });
   if (const std::size_t size = cluster_size_of(promises);
-      !is_trusted && 2 * nodes_that_count(before, promises, rules) <= size)
+      !is_trusted && 2 * promises.size() <= size)
     return Error{too_few_nodes(promises.size(), size)};
   record_replicas(*voters, promises);
   if (any([](const Promise& each) { return each.replica == ReplicaId::none; }))
@@ -229,6 +241,9 @@ Result<NextView> next_view(ViewNumber number, const Promises& promises, const Vi
     auto voters = next_voters(before, number, promises, rules, next.warnings);
     if (!voters) return Error{voters.error()};
     next.view.voters = std::move(*voters);
+    next.succession = succession_of(before, promises);
+    next.overruled.view = before.stamp;
+    for (const auto& [node, replica] : before.replicas) next.overruled.voters.insert(replica);
   }
   const View* const last = last_view(promises, before.ring);
   for (const auto& [node, promise] : promises) {

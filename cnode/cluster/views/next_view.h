@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/views/lineage.h"
 #include "cluster/views/promise.h"
 
 namespace supervisorring {
@@ -24,11 +25,21 @@ struct ViewRules {
   NodeSet behind;
   bool is_founding = false;  // The leader has founded the ring, and has not been active yet.
   NodeSet failing = {};      // see Intentions
+  bool is_founded = false;   // A view of the leader's cluster has been active.
+};
+
+// Whether a view continues the cluster of its members (lineage.h).
+enum class Succession : std::uint8_t {
+  continues,
+  supersedes,  // It overrules voters that may come back.
+  forks,       // It does so without any original disk of that cluster, which may be running.
 };
 
 struct NextView {
   View view;
   std::vector<std::string> warnings;  // about guarantees that this view suspends
+  Succession succession = Succession::continues;
+  Lineage::Ancestor overruled = {};  // what the members knew of the cluster before
 };
 
 // Error: these members may not form a view. The text says what they wait for.

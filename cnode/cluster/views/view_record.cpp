@@ -46,6 +46,19 @@ ClusterId cluster_of_ring(std::int64_t ring) {
   return ring == 0 || ring >= kFirstDatedRing ? ClusterId{ring} : ClusterId::undated;
 }
 
+bool ViewRecord::is_heir_in(const Lineage& other) const {
+  const auto is_self = [this](const auto& heir) { return heir.second == replica; };
+  return other.has_parent() && other.parent == cluster && installed < other.first_view &&
+         std::ranges::any_of(other.heirs, is_self);
+}
+
+ViewRecord ViewRecord::emptied() const {
+  return {.reserved = reserved,
+          .cluster = lineage.cluster,
+          .origin = Origin::learner,
+          .lineage = lineage};
+}
+
 Bytes write_view_file(const ViewRecord& record) {
   const auto number = [](auto id) { return integer(static_cast<std::int64_t>(id)); };
   return external_form(tuple(atom("supervisorring_views"), integer(2), to_term(record.reserved),

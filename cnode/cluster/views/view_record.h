@@ -6,13 +6,11 @@
 
 #include <chrono>
 
+#include "cluster/views/lineage.h"
 #include "cluster/views/view.h"
 
 namespace supervisorring {
 
-// Names the cluster to which a member's data belongs. An older cluster has a lower id.
-// All clusters that release 0.3 has founded are `undated`.
-enum class ClusterId : std::int64_t { none = 0, undated = 1 };
 // Stays the same when a directory is moved or mounted elsewhere, and differs for a copy.
 enum class DirectoryId : std::int64_t { unknown = 0 };
 
@@ -32,9 +30,18 @@ struct ViewRecord {
   ViewNumber installed = ViewNumber::none;  // its last view with voters
   Voters voters;
   ReplicaId replica = ReplicaId::none;
-  DirectoryId directory = DirectoryId::unknown;  // in which it installed that view
+  DirectoryId directory = DirectoryId::unknown;  // in which it last promised or installed one
   ClusterId cluster = ClusterId::none;
   Origin origin = Origin::fresh;
+  // It has a file of its own. It is that of `cluster`, or of a successor that this member has met.
+  Lineage lineage = {};
+
+  // The member has promised the first view of that cluster, and has installed no later one.
+  bool is_heir_in(const Lineage&) const;
+  // The member's data has to be set aside before it starts again.
+  bool is_superseded() const { return lineage.ancestors.contains(cluster) && !is_heir_in(lineage); }
+  // Returns the record with which it starts then. Its epochs still grow.
+  ViewRecord emptied() const;
 };
 
 inline constexpr const char* kViewFileName = "views";

@@ -44,6 +44,10 @@ Views::Views(Term self, bool quorum, views::Birth birth, ViewRecord record,
   if (view_ && !view_->find(self_)) view_.reset();
   if (record_.replica == ReplicaId::none) record_.replica = birth_.replica;
   stored_ = record_;
+
+  // The file `lineage` is written first, so a crash may have left it ahead of the file `views`.
+  if (record_.is_heir_in(record_.lineage)) record_.cluster = record_.lineage.cluster;
+  if (!record_.is_superseded()) set_cluster(record_.cluster);
 }
 
 // ---- inputs ----------------------------------------------------------------------------------
@@ -136,7 +140,6 @@ void Views::tick() {
 void Views::caught_up() {
   phase_ = Phase::active;
   complete_ = view_->number;
-  is_ordered_to_found_ = false;
   if (!voters().changing()) is_admitted_ = !lacks_vote();
   std::erase_if(forced_out_, [this](const Term& node) {
     return !voters().includes(node) || view_->find(node) != nullptr;
@@ -146,6 +149,8 @@ void Views::caught_up() {
     record_.cluster = cluster_of_ring(voters().ring);
     persist();
   }
+  // Release 0.8 has not recorded its bootstraps, so the setting stands for one.
+  if (std::exchange(is_ordered_to_found_, false) || around_.awaits_bootstrap) keep_apart();
   advance();
 }
 
@@ -386,6 +391,8 @@ void Views::send(const Term& node, Term message) {
 void Views::reserve(ViewNumber number) {
   if (number <= record_.reserved) return;
   record_.reserved = number + kReservedViews;
+  // With voters, a copy remains one until a view has admitted it.
+  if (!voters().exist()) record_.directory = birth_.directory;
   persist();
 }
 
@@ -514,11 +521,11 @@ void Views::conclude() {
   Promises& promises = proposal_->promises;
   promises.insert_or_assign(self_, own_promise(ViewNumber::none, kAllSupervisors));
   const NodeSet beams = around_.electorate.beams_among(proposal_->members);
-  auto next =
-      next_view(proposal_->number, promises,
-                {quorum_, around_.nodes, around_.new_ring, view_ ? view_->number : ViewNumber::none,
-                 synced_, around_.removed, beams, around_.disks.behind,
-                 has_founded_ && complete_ == ViewNumber::none, around_.disks.failing});
+  auto next = next_view(
+      proposal_->number, promises,
+      {quorum_, around_.nodes, around_.new_ring, view_ ? view_->number : ViewNumber::none, synced_,
+       around_.removed, beams, around_.disks.behind, has_founded_ && complete_ == ViewNumber::none,
+       around_.disks.failing, record_.cluster != ClusterId::none});
   if (stored_.reserved >= proposal_->number || may_skip_disk()) proposal_->reserved.insert(self_);
   proposal_->awaits_disks = next && !are_enough_disks(proposal_->reserved, next->view);
   if (proposal_->awaits_disks) return;
@@ -535,6 +542,7 @@ void Views::conclude() {
   has_founded_ = has_founded_ || std::ranges::none_of(promises, [](const auto& each) {
                    return each.second.voters.exist();
                  });
+  if (next->succession != Succession::continues) begin_cluster(*next, promises);
   const ViewScope scope = scope_of(*proposal_);
   proposal_.reset();
   for (std::string& warning : next->warnings)
@@ -560,22 +568,93 @@ ViewScope Views::scope_of(const Proposal& proposal) const {
 
 // ---- the cluster and its operators -----------------------------------------------------------
 
-Term to_term(const ClusterClaim& claim) {
+Term to_short_term(const ClusterClaim& claim) {
   return tuple(integer(static_cast<std::int64_t>(claim.cluster)), enum_atom(claim.stage, kStages));
 }
 
+Term to_term(const ClusterClaim& claim) {
+  return tuple(integer(static_cast<std::int64_t>(claim.cluster)), enum_atom(claim.stage, kStages),
+               Term::boolean(claim.is_empty), to_term(claim.lineage));
+}
+
 ClusterClaim read_cluster_claim(const Term& term) {
-  if (!term.is_tuple(2)) throw BadTerm("expected {Cluster, Stage}");
-  return {ClusterId{term[0].to_int64()}, read_enum<ClusterClaim::Stage>(term[1], kStages)};
+  if (!term.is_tuple(2) && !term.is_tuple(4)) throw BadTerm("expected {Cluster, Stage, ...}");
+  ClusterClaim claim{ClusterId{term[0].to_int64()},
+                     read_enum<ClusterClaim::Stage>(term[1], kStages)};
+  if (term.is_tuple(2)) return claim;
+
+  claim.is_empty = term[2].is_atom("true");
+  claim.lineage = read_lineage(term[3]);
+  if (claim.lineage.exists() && claim.lineage.cluster != claim.cluster)
+    throw BadTerm("expected the lineage of the claimed cluster");
+  return claim;
 }
 
 ClusterClaim Views::claim() const {
   using enum ClusterClaim::Stage;
   if (!quorum_ || record_.cluster == ClusterId::none) return {};
-  if (!voters().exist())
-    return {record_.cluster, record_.origin == Origin::learner ? learns : unfounded};
+  if (is_superseded()) return {record_.cluster, yields};
+
+  ClusterClaim claim{.cluster = record_.cluster, .lineage = record_.lineage};
   const bool has_view = has_been_active() && phase_ != Phase::excluded && refusal_.empty();
-  return {record_.cluster, has_view && !around_.stands_down ? serves : has_voters};
+  if (voters().exist()) claim.stage = has_view && !around_.stands_down ? serves : has_voters;
+  else if (record_.origin == Origin::learner) claim.stage = learns;
+  return claim;
+}
+
+void Views::meet(const Lineage& other) {
+  if (!quorum_ || !other.exists() || is_superseded()) return;
+
+  if (other.cluster == record_.cluster) {
+    if (record_.lineage.has_parent() || record_.lineage == other) return;
+    if (record_.lineage.exists() && !other.has_parent()) return;
+  } else if (record_.is_heir_in(other)) {
+    // An heir's replica id is also that of the directory from which it was copied.
+    const auto heir = other.heirs.find(self_);
+    const bool is_named = heir != other.heirs.end() && heir->second == record_.replica;
+    if (!is_named && !other.ancestors.contains(record_.cluster)) return;
+    record_.cluster = other.cluster;
+  } else if (!other.supersedes(record_.cluster, voters())) {
+    return;
+  }
+  record_.lineage = other;
+  persist();
+}
+
+void Views::keep_apart() {
+  if (!quorum_ || record_.cluster == ClusterId::none || record_.lineage.exists()) return;
+  record_.lineage.cluster = record_.cluster;
+  persist();
+}
+
+void Views::set_cluster(ClusterId cluster) {
+  record_.cluster = cluster;
+  if (record_.lineage.cluster != cluster) record_.lineage = {};
+}
+
+// The record goes to the disk with the view.
+void Views::begin_cluster(const NextView& next, const Promises& promises) {
+  const auto cannot_follow = [this](const auto& each) {
+    return around_.without_lineage.contains(each.first);
+  };
+  if (record_.cluster == ClusterId::none || std::ranges::any_of(promises, cannot_follow)) return;
+
+  // The clock may be behind, or may not have moved since the last new id.
+  const ClusterId after{static_cast<std::int64_t>(record_.cluster) + 1};
+  Lineage lineage{.cluster = std::max(cluster_of_ring(around_.new_ring), after),
+                  .parent = record_.cluster,
+                  .first_view = next.view.number,
+                  .ring = next.view.voters.ring};
+  for (const auto& [node, promise] : promises) lineage.heirs.emplace(node, promise.replica);
+  if (next.succession == Succession::supersedes) {
+    lineage.ancestors = record_.lineage.ancestors;
+    if (lineage.ancestors.size() >= kMaxAncestors)
+      lineage.ancestors.erase(lineage.ancestors.begin());
+    lineage.ancestors.emplace(record_.cluster, next.overruled);
+  }
+
+  record_.cluster = lineage.cluster;
+  record_.lineage = std::move(lineage);
 }
 
 void Views::meet(const ClusterClaim& other) {
@@ -618,7 +697,7 @@ void Views::count_as_cluster(std::int64_t ring) {
 
 void Views::become_learner_of(ClusterId cluster) {
   leave_voters();
-  record_.cluster = cluster;
+  set_cluster(cluster);
   record_.origin = Origin::learner;
   persist();
 }
@@ -660,8 +739,9 @@ void Views::record_view() {
   if (const Term name = voters().name_of(record_.replica); !name.is_nil() && name != self_)
     if (std::exchange(record_.replica, birth_.replica) != birth_.replica) outdate();
   // A member that gives no replica id merges with any cluster, so the ring names the result.
-  if (voters().exist() && voters().replicas.empty())
-    record_.cluster = cluster_of_ring(voters().ring);
+  // A successor has kept the ring of its ancestors, and must not get their id back.
+  if (voters().exist() && voters().replicas.empty() && voters().ring != record_.lineage.ring)
+    set_cluster(cluster_of_ring(voters().ring));
   persist();
 }
 

@@ -17,6 +17,8 @@
 //     So under `quorum`, a member outside the latest view gets no write acknowledged.
 //   - A change of the voters ends only when a quorum of them has synced all earlier writes.
 //   - A member that has heard of voters founds no cluster, unless an operator orders it.
+//   - A view that overrules the voters has a new cluster id (lineage.h). Its members learn that
+//     from the leader's claim, which has to be sent before the `install`.
 //   - Nothing is retransmitted. After a connection was lost, the members form a new view.
 //
 // This is a sans-IO state machine: call take_effects() after each input.
@@ -46,13 +48,17 @@ struct ClusterClaim {
     learns,      // it has heard of voters, and has not been in their view
     has_voters,  // and cannot serve at the moment
     serves,
-    yields,  // it hands its states to an older cluster
+    yields,  // it hands its states to an older cluster, or has been superseded
   };
   ClusterId cluster = ClusterId::none;
   Stage stage = Stage::unfounded;
+  bool is_empty = false;  // it has no states and no dynamic children
+  Lineage lineage = {};   // of `cluster`
   bool operator==(const ClusterClaim&) const = default;
 };
 Term to_term(const ClusterClaim&);
+// Release 0.8 reads only this form, which has the cluster and the stage.
+Term to_short_term(const ClusterClaim&);
 ClusterClaim read_cluster_claim(const Term&);  // throws BadTerm
 
 namespace views {
@@ -83,7 +89,8 @@ struct Surroundings {
   bool awaits_bootstrap = false;
   Electorate electorate;
   Disks disks;
-  NodeSet hidden;  // These are no candidates, even if they answer probes (links.h).
+  NodeSet hidden;           // These are no candidates, even if they answer probes (links.h).
+  NodeSet without_lineage;  // These run release 0.8, and cannot follow to a new cluster id.
 };
 
 // What is particular to this start of the member.
@@ -149,6 +156,10 @@ class Views {
   void bootstrap();
   // A member of the ring says this. Without a cluster of its own, this member joins that one.
   void meet(const ClusterClaim&);
+  // A connected node has this lineage. This member may share it, follow it or be superseded by it.
+  void meet(const Lineage&);
+  // Gives the cluster a lineage if it has none, so that it merges with no other.
+  void keep_apart();
   // The ring's policy has changed, or this member has learnt it.
   void set_quorum(bool quorum);
   // This member has states from a time alone. It becomes the only voter of a ring with that id,
@@ -186,6 +197,7 @@ class Views {
   // Returns why the last proposal did not become a view, or "" if it did.
   const std::string& refusal() const { return refusal_; }
   ClusterClaim claim() const;
+  bool is_superseded() const { return quorum_ && record_.is_superseded(); }
   BrokenInvariant check_invariants() const;
 
  private:
@@ -239,6 +251,8 @@ class Views {
   void dissolve_voters();
   void give_up_quorum();
   void record_view();
+  void set_cluster(ClusterId);
+  void begin_cluster(const NextView&, const Promises&);
   Founding founding() const;
   void update_candidates();
   void tell_if_excluded(const Term& node);

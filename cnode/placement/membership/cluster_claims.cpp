@@ -14,7 +14,13 @@ void ClusterClaims::start(Views& core) {
 ClusterClaim ClusterClaims::claim() const {
   ClusterClaim own = core_ ? core_->claim() : ClusterClaim{};
   if (is_yielding_) own.stage = ClusterClaim::Stage::yields;
+  own.is_empty = is_empty_ && own.cluster != ClusterId::none;
   return own;
+}
+
+bool ClusterClaims::has_new_parent() const {
+  const ViewRecord& record = core_->record();
+  return record.lineage.has_parent() && record.cluster != announced_.cluster;
 }
 
 bool ClusterClaims::announce(ProcessContext& context) {
@@ -29,8 +35,27 @@ void ClusterClaims::repeat_to(ProcessContext& context, const Term& node) const {
 }
 
 void ClusterClaims::send_to(ProcessContext& context, const Term& node) const {
+  const Term claim =
+      without_lineage_.contains(node) ? to_short_term(announced_) : to_term(announced_);
   context.send_noconnect(tuple(kPeerName, node),
-                         peer_message(context.self(), tuple(atom("cluster"), to_term(announced_))));
+                         peer_message(context.self(), tuple(atom("cluster"), claim)));
+}
+
+std::optional<Term::Pair> ClusterClaims::entry() const {
+  if (!settings_.uses_voters()) return std::nullopt;
+  return Term::Pair{atom("lineage"), to_term(claim())};
+}
+
+// Release 0.8 has only the short claim, under the key `cluster`.
+Result<bool> ClusterClaims::on_hello(ProcessContext& /*context*/, const Term& node,
+                                     const Term& entries) {
+  if (const Term* const claim = entries.find("lineage")) {
+    without_lineage_.erase(node);
+    return on_claim(node, *claim);
+  }
+  without_lineage_.insert(node);
+  const Term* const claim = entries.find("cluster");
+  return claim != nullptr ? on_claim(node, *claim) : Result<bool>(true);
 }
 
 Result<bool> ClusterClaims::on_claim(const Term& node, const Term& term) {
@@ -43,34 +68,70 @@ Result<bool> ClusterClaims::on_claim(const Term& node, const Term& term) {
 void ClusterClaims::refresh(ProcessContext& context) {
   if (!settings_.uses_voters()) return;
   if (const auto oldest = oldest_that_serves()) core_->meet(claims_.at(oldest->member));
+  // A member that has been removed by force is no longer in its successor's ring.
+  for (const auto& [node, theirs] : claims_) core_->meet(theirs.lineage);
+
   NodeSet foreign;
   for (const auto& [node, theirs] : claims_) {
     if (!std::ranges::binary_search(ring_.nodes(), node, precedes)) continue;
     core_->meet(theirs);
+    core_->meet(theirs.lineage);
     if (kinship_of(node) != Kinship::foreign || !ring_.is_up(node)) continue;
     foreign.insert(node);
-    // Its own side tells of a younger cluster, and ClusterMerge of an older one that serves.
-    if (theirs.cluster < claim().cluster && !older_cluster() && !foreign_.contains(node))
-      context.log(LogLevel::warning,
-                  to_text(node, 100) +
-                      " belongs to another cluster, which is older and has no "
-                      "quorum. Its states will prevail if it gets one. They are not served "
-                      "until then. If they are obsolete, stop that node");
+    if (!foreign_.contains(node)) warn_of(context, node, theirs);
   }
   foreign_ = std::move(foreign);
+}
+
+// Its own side tells of a younger cluster that merges, and ClusterMerge of one that is joined.
+void ClusterClaims::warn_of(ProcessContext& context, const Term& node,
+                            const ClusterClaim& theirs) const {
+  const Lineage& lineage = core_->record().lineage;
+  if (older_cluster() || core_->is_superseded() || lineage.ancestors.contains(theirs.cluster) ||
+      lineage.parent == theirs.cluster)
+    return;
+
+  if (!may_merge_with(node))
+    context.log(LogLevel::warning,
+                to_text(node, 100) +
+                    " belongs to another cluster. The two share no data, since one of them was "
+                    "bootstrapped, recovered or restored");
+  else if (theirs.cluster < claim().cluster)
+    context.log(LogLevel::warning,
+                to_text(node, 100) +
+                    " belongs to another cluster, which is older and has no "
+                    "quorum. Its states will prevail if it gets one. They are not served "
+                    "until then. If they are obsolete, stop that node");
+}
+
+bool ClusterClaims::may_merge_with(const Term& node) const {
+  const auto found = claims_.find(node);
+  return !core_->record().lineage.exists() &&
+         (found == claims_.end() || !found->second.lineage.exists());
+}
+
+// The members of a cluster's first view get its id one after the other.
+bool ClusterClaims::is_about_to_follow(const Term& node, const ClusterClaim& theirs) const {
+  const Lineage& lineage = core_->record().lineage;
+  return theirs.cluster == lineage.parent && lineage.heirs.contains(node) &&
+         core_->promised() == lineage.first_view && core_->phase() != Views::Phase::active;
 }
 
 // Beside a legacy member there are no views, so nobody is kept apart.
 Kinship ClusterClaims::kinship_of(const Term& node) const {
   if (node == ring_.self()) return Kinship::same;
+  if (is_yielding_) return Kinship::foreign;
   const auto found = claims_.find(node);
-  const ClusterClaim theirs = found == claims_.end() ? ClusterClaim{} : found->second;
-  if (is_yielding_ || theirs.stage == ClusterClaim::Stage::yields) return Kinship::foreign;
-  const ClusterId own = claim().cluster;
+  if (found == claims_.end()) return Kinship::same;
+
+  const ClusterClaim& theirs = found->second;
+  if (theirs.stage == ClusterClaim::Stage::yields) return Kinship::foreign;
+  const ClusterId own = core_ ? core_->record().cluster : ClusterId::none;
   if (!settings_.uses_voters() || theirs.cluster == ClusterId::none || theirs.cluster == own ||
       legacy_.any())
     return Kinship::same;
-  return own == ClusterId::none ? Kinship::undecided : Kinship::foreign;
+  if (own == ClusterId::none) return Kinship::undecided;
+  return is_about_to_follow(node, theirs) ? Kinship::same : Kinship::foreign;
 }
 
 std::optional<ClusterClaims::OtherCluster> ClusterClaims::oldest_that_serves() const {
@@ -88,7 +149,8 @@ bool ClusterClaims::expects_states() const {
   const ClusterClaim own = claim();
   return std::ranges::any_of(claims_, [&](const auto& each) {
     const auto& [node, theirs] = each;
-    if (own.cluster == ClusterId::none || theirs.cluster <= own.cluster) return false;
+    if (own.cluster == ClusterId::none || theirs.cluster <= own.cluster || !may_merge_with(node))
+      return false;
     return theirs.stage == yields || (own.stage == serves && foreign_.contains(node));
   });
 }
@@ -108,8 +170,24 @@ bool ClusterClaims::has_serving_sibling() const {
 
 std::optional<ClusterClaims::OtherCluster> ClusterClaims::older_cluster() const {
   if (!settings_.uses_voters() || legacy_.any() || !ring_.is_up(ring_.self())) return std::nullopt;
-  const auto oldest = oldest_that_serves();
-  return oldest && oldest->cluster < claim().cluster ? oldest : std::nullopt;
+  std::optional<OtherCluster> oldest;
+  for (const auto& [node, theirs] : claims_)
+    if (yields_to(node, theirs) && (!oldest || theirs.cluster < oldest->cluster))
+      oldest = {theirs.cluster, node};
+  return oldest;
+}
+
+bool ClusterClaims::yields_to(const Term& node, const ClusterClaim& theirs) const {
+  const ViewRecord& own = core_->record();
+  if (theirs.stage != ClusterClaim::Stage::serves || !ring_.is_up(node) ||
+      own.cluster == ClusterId::none || theirs.cluster == own.cluster)
+    return false;
+  if (may_merge_with(node)) return theirs.cluster < own.cluster;
+
+  // A member that has not been active may only lack a copy of its cluster's data.
+  if (!is_empty_ || !core_->has_been_active() || own.lineage.has_parent()) return false;
+  // Two empty clusters must not join each other.
+  return theirs.cluster < own.cluster || (!own.lineage.exists() && !theirs.is_empty);
 }
 
 }  // namespace supervisorring

@@ -3,7 +3,8 @@
 // Every member claims a cluster in its hello, and announces each change. This class keeps and
 // compares the claims. ClusterMerge (cluster_merge.h) moves a member to an older cluster.
 //
-// Members of different clusters share gossip, but neither views nor data, until they merge.
+// Members of different clusters share gossip, but neither views nor data, until they merge. They
+// never do if either has a lineage (cluster/views/lineage.h), except that an empty one joins.
 #pragma once
 
 #include <map>
@@ -11,13 +12,14 @@
 #include <ranges>
 
 #include "cluster/member/current_view.h"
+#include "cluster/member/peer_topic.h"
 #include "cluster/member/settings.h"
 #include "cluster/views/views.h"
 #include "placement/legacy/legacy_detector.h"
 
 namespace supervisorring {
 
-class ClusterClaims {
+class ClusterClaims final : public PeerTopic {
  public:
   struct OtherCluster {
     ClusterId cluster;
@@ -33,16 +35,24 @@ class ClusterClaims {
   ClusterClaim claim() const;
   bool is_yielding() const { return is_yielding_; }
   void set_yielding(bool yields) { is_yielding_ = yields; }
+  void set_empty(bool is_empty) { is_empty_ = is_empty; }
   bool is_announced() const { return claim() == announced_; }
+  // This member has begun a cluster or followed to one, and has not said so yet.
+  bool has_new_parent() const;
   // Sends a changed claim to all nodes(). Returns false if it has not changed.
   bool announce(ProcessContext&);
   // Sends the claim to a member that has just connected, since it may be newer than the hello.
   void repeat_to(ProcessContext&, const Term& node) const;
 
   // ---- the other members ------------------------------------------------------------------------
+  std::optional<Term::Pair> entry() const override;
+  Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   // Returns an error if `term` is not a claim.
   Result<bool> on_claim(const Term& node, const Term& term);
-  void forget(const Term& node) { claims_.erase(node); }
+  void forget(const Term& node) {
+    claims_.erase(node);
+    without_lineage_.erase(node);
+  }
   // Passes the claims to the core, and updates foreign(). REQUIRES: start() has been called.
   void refresh(ProcessContext&);
 
@@ -50,7 +60,11 @@ class ClusterClaims {
   auto nodes() const { return std::views::keys(claims_); }
   // Returns the up members of other clusters.
   const NodeSet& foreign() const { return foreign_; }
+  // Returns the connected members that read only the short form of a claim.
+  const NodeSet& without_lineage() const { return without_lineage_; }
   Kinship kinship_of(const Term& node) const;
+  // Tells whether states may pass between that member's cluster and this one.
+  bool may_merge_with(const Term& node) const;
   std::optional<OtherCluster> oldest_that_serves() const;
   // Returns the cluster to which this member has to yield, if there is one.
   std::optional<OtherCluster> older_cluster() const;
@@ -61,6 +75,9 @@ class ClusterClaims {
 
  private:
   void send_to(ProcessContext&, const Term& node) const;
+  bool is_about_to_follow(const Term& node, const ClusterClaim& theirs) const;
+  bool yields_to(const Term& node, const ClusterClaim& theirs) const;
+  void warn_of(ProcessContext&, const Term& node, const ClusterClaim& theirs) const;
 
   const RingView& ring_;
   const MemberSettings& settings_;
@@ -68,8 +85,10 @@ class ClusterClaims {
   Views* core_ = nullptr;
   ClusterClaim announced_;
   bool is_yielding_ = false;
+  bool is_empty_ = false;
   std::map<Term, ClusterClaim, Precedes> claims_;
   NodeSet foreign_;
+  NodeSet without_lineage_;
 };
 
 }  // namespace supervisorring

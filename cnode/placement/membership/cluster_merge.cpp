@@ -31,7 +31,7 @@ bool ClusterMerge::awaits_state_of(const ChildKey& child, Instant now) {
 }
 
 std::optional<Term::Pair> ClusterMerge::entry() const {
-  return Term::Pair{atom("cluster"), to_term(views_.claim())};
+  return Term::Pair{atom("cluster"), to_short_term(views_.claim())};
 }
 
 void ClusterMerge::tell(ProcessContext& context, const Term& node, const Term& body) const {
@@ -51,6 +51,7 @@ void ClusterMerge::tick(ProcessContext& context) {
   follow_intake(now);
 
   if (phase_ == Phase::erases) return;
+  if (views_.is_superseded()) return give_way(context);
   const auto older = views_.older_cluster();
   if (!older) {
     rows_.lend({});
@@ -66,6 +67,17 @@ void ClusterMerge::tick(ProcessContext& context) {
   if (!is_due) return;
   phase_ = Phase::offers;
   offer(context);
+}
+
+// The next port program would adopt the children that still run, with their obsolete states.
+void ClusterMerge::give_way(ProcessContext& context) {
+  phase_ = Phase::apart;
+  if (views_.holds_children() || !views_.file().is_lineage_stored()) return;
+  // A former voter with an empty list still remembers the children that it has deleted.
+  if (!views_.is_empty() || views_.voters().exist()) return views_.restart_empty(context);
+
+  views_.become_learner_of(context, views_.core()->record().lineage.cluster);
+  views_.set_yielding(context, false);
 }
 
 void ClusterMerge::begin_yielding(ProcessContext& context,
@@ -135,7 +147,9 @@ Result<bool> ClusterMerge::handle_offer(ProcessContext& context, const Term& nod
     return Error{"from " + to_text(node, 100) + ": expected a page of states"};
   const ClusterId theirs{body[2].to_int64()};
   const ClusterClaim own = views_.claim();
-  if (own.stage != ClusterClaim::Stage::serves || own.cluster >= theirs) return true;
+  if (own.stage != ClusterClaim::Stage::serves || own.cluster >= theirs ||
+      !views_.may_merge_with(node))
+    return true;
   const Term receipt = tuple(atom("foreign_states_taken"), body[1]);
   const bool is_last = page->is_last;
   const bool has_rows = std::ranges::any_of(page->records, store::has_rows_apart);

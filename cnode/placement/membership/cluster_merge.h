@@ -11,6 +11,9 @@
 //   - It erases its records only when all have committed in the older cluster, and are on the disk
 //     of the member that has taken them.
 //
+// A member whose cluster is superseded (cluster/views/lineage.h) hands nothing over. It ends its
+// program once its children have stopped, and the next start sets its files aside.
+//
 // A cluster's id, which is `cluster` in the status, records when it was founded. While the older
 // cluster has no quorum, the two stay apart and log a warning. For up to a minute, the older one
 // activates no id whose state may be on its way.
@@ -54,6 +57,7 @@ class ClusterMerge final : public PeerTopic {
   };
 
   void follow_intake(Instant now);
+  void give_way(ProcessContext&);
   void begin_yielding(ProcessContext&, const ClusterClaims::OtherCluster&);
   void offer(ProcessContext&);
   void handle_taken(ProcessContext&);

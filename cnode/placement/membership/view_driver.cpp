@@ -11,6 +11,7 @@
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
 #include "storage/stores.h"
+#include "supervisorring/exit_status.h"
 
 namespace supervisorring {
 
@@ -38,7 +39,10 @@ void ViewDriver::started(ProcessContext& context) {
   // A voter that has lost its checkpoints must not vouch for them.
   const store::CopyState copy_state = stores_->copy_state();
   began_without_data_ = stores_->lacks_checkpoints();
-  if (began_without_data_ && (record_.voters.exist() || record_.cluster != ClusterId::none)) {
+  // Members that have set their data aside must not found a cluster with each other.
+  const bool awaits_successor = record_.origin == Origin::learner && record_.lineage.has_parent();
+  if (began_without_data_ && !awaits_successor &&
+      (record_.voters.exist() || record_.cluster != ClusterId::none)) {
     replaced = record_;
     record_.voters = {};
     record_.origin = copy_state == store::CopyState::empty ? Origin::fresh : Origin::learner;
@@ -73,8 +77,10 @@ void ViewDriver::disown_old_disk(ProcessContext& context) {
 
 void ViewDriver::file_written(ProcessContext& context, const std::optional<Bytes>& content) {
   peer_box_.put(context, [this, content](ProcessContext& own) {
-    file_.written(content, own.time().now);
-    if (content) core_->stored(read_view_file(*content).value());
+    file_.written(own, content);
+    // The content may be that of the file `lineage`.
+    if (content)
+      if (auto record = read_view_file(*content)) core_->stored(std::move(*record));
     perform(own);
   });
 }
@@ -127,10 +133,13 @@ bool ViewDriver::has_promised() const {
 
 // It has promised no view, and holds no child.
 bool ViewDriver::is_new() const {
-  return !has_promised() && !has_older_members() &&
-         std::ranges::none_of(supervisors_, [](const auto& each) {
-           return each.second->local && each.second->local->size() > 0;
-         });
+  return !has_promised() && !has_older_members() && !holds_children();
+}
+
+bool ViewDriver::holds_children() const {
+  return std::ranges::any_of(supervisors_, [](const auto& each) {
+    return each.second->local && each.second->local->size() > 0;
+  });
 }
 
 // No other member counts on this one to stay in its view.
@@ -228,6 +237,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   around.stops = ring.leaving();
   around.awaits_bootstrap = settings_.awaits_bootstrap();
   if (uses_voters()) around.electorate = electorate_.electorate();
+  if (uses_voters()) around.without_lineage = claims_.without_lineage();
   return around;
 }
 
@@ -256,7 +266,9 @@ void ViewDriver::refresh(ProcessContext& context) {
   } else if (switches) {
     context.log(LogLevel::notice, "no legacy node is up, so ownership is recorded from here on");
   }
+  claims_.set_empty(is_empty());
   claims_.refresh(context);
+  stop_if_superseded(context);
   if (switches && uses_voters())
     for (const Term& node : claims_.nodes()) stores_->refresh_peer(context, node);
   refresh_departures(context.time().now);
@@ -296,8 +308,6 @@ std::optional<Term::Pair> ViewDriver::entry() const {
 
 Result<bool> ViewDriver::on_hello(ProcessContext& context, const Term& node, const Term& entries) {
   const Term* const incarnation = entries.find("views");
-  if (const Term* const theirs = entries.find("cluster"))
-    if (auto noted = claims_.on_claim(node, *theirs); !noted) return noted;
   if (!incarnation) {
     incarnations_.erase(node);
     return true;
@@ -382,6 +392,8 @@ void ViewDriver::check_synced(ProcessContext& context) {
 void ViewDriver::perform_effects(ProcessContext& context) {
   // After a crash, the checkpoints must not pass for those of the earlier replica or cluster.
   stores_->pause_disk(context, uses_voters() && !core_->is_identity_stored());
+  // No member may install the first view of a cluster under the id of its parent.
+  const bool has_new_id = claims_.has_new_parent() && claims_.announce(context);
   for (const views::Effect& effect : core_->take_effects()) {
     if (const auto* send = std::get_if<views::Send>(&effect))
       context.send_noconnect(tuple(kPeerName, send->node),
@@ -391,7 +403,11 @@ void ViewDriver::perform_effects(ProcessContext& context) {
     else if (const auto* news = std::get_if<views::Installed>(&effect)) installed(context, *news);
     else context.log(LogLevel::warning, std::get<views::Warn>(effect).text);
   }
-  announce_claim(context);
+
+  // The others hear of this member's cluster before they get any data of it.
+  if (!claims_.announce(context) && !has_new_id) return;
+  for (const Term& node : claims_.nodes()) stores_->refresh_peer(context, node);
+  stores_->clusters_changed(context);
 }
 
 void ViewDriver::perform(ProcessContext& context) {
@@ -509,6 +525,8 @@ bool ViewDriver::awaits_vote() const {
 void ViewDriver::tick(ProcessContext& context) {
   file_.retry(context);
   legacy_.prune(incarnations_);
+  claims_.set_empty(is_empty());
+  if (!claims_.is_announced()) perform(context);
   if (settings_.nano_ring == nullptr || !ring_.settled() || !is_active() || !foreign().empty())
     return;
   departures_.confirm_majority(context.time().now);
@@ -545,6 +563,13 @@ void ViewDriver::bootstrap(ProcessContext& context) {
   });
 }
 
+void ViewDriver::keep_apart(ProcessContext& context) {
+  peer_box_.put(context, [this](ProcessContext& own) {
+    core_->keep_apart();
+    perform(own);
+  });
+}
+
 // ---- the policy ------------------------------------------------------------------------------
 
 // The members of a view change their policy one after the other.
@@ -574,11 +599,33 @@ std::int64_t ViewDriver::new_ring(const ProcessContext& context) const {
 
 // ---- other clusters --------------------------------------------------------------------------
 
-// The others hear of this member's cluster before they get any data of it.
-void ViewDriver::announce_claim(ProcessContext& context) {
-  if (!claims_.announce(context)) return;
-  for (const Term& node : claims_.nodes()) stores_->refresh_peer(context, node);
-  stores_->clusters_changed(context);
+bool ViewDriver::is_empty() const {
+  const store::Header& header = stores_->records.replica().header();
+  return header.clock.empty() && header.records == 0 && stores_->lists.size() == 0;
+}
+
+NodeSet ViewDriver::unrelated() const {
+  NodeSet nodes = foreign();
+  std::erase_if(nodes, [this](const Term& node) { return may_merge_with(node); });
+  return nodes;
+}
+
+void ViewDriver::stop_if_superseded(ProcessContext& context) {
+  if (!is_superseded() || is_yielding()) return;
+  claims_.set_yielding(true);
+  fence(context);
+  if (is_empty()) return;
+  context.log(LogLevel::warning,
+              "the cluster has been recovered without this member: it stops its children, sets its "
+              "data aside and joins as an empty one");
+}
+
+// A BEAM knows this halt by its text, and starts the next port program at once.
+void ViewDriver::restart_empty(ProcessContext& context) {
+  forget_kept_view();
+  context.halt(to_int(ExitStatus::data_dir),
+               "the cluster has been recovered without this member: the next start sets its data "
+               "aside");
 }
 
 void ViewDriver::set_yielding(ProcessContext& context, bool yields) {

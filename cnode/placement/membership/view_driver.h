@@ -52,6 +52,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
     record_ = std::move(record);
     directory_ = directory;
     has_disk_ = has_disk;
+    file_.start(record_.lineage, has_disk);
   }
 
   // ---- asking --------------------------------------------------------------------------------
@@ -122,7 +123,18 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool knows_other_cluster() const { return claims_.knows_other_cluster(); }
   // Tells whether another member of this cluster is up and still serves.
   bool has_serving_sibling() const { return claims_.has_serving_sibling(); }
+  bool may_merge_with(const Term& node) const { return claims_.may_merge_with(node); }
+  // Returns the up members of other clusters that will not merge with this one.
+  NodeSet unrelated() const;
+  // This member has met a cluster that supersedes its own, and serves no more.
+  bool is_superseded() const { return core_ && core_->is_superseded(); }
+  // It has to hear each hello before this driver does.
+  PeerTopic& claims_topic() { return claims_; }
   // These are for ClusterMerge.
+  bool is_empty() const;
+  bool holds_children() const;
+  // Ends the program, whose next start sets the data aside. REQUIRES: is_superseded()
+  void restart_empty(ProcessContext&);
   void set_yielding(ProcessContext&, bool yields);
   void become_learner_of(ProcessContext&, ClusterId);
 
@@ -136,6 +148,8 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   void renew(ProcessContext&, const Term& supervisor);
   std::optional<Error> remove_voter(ProcessContext&, const Term& node);
   void bootstrap(ProcessContext&);
+  // The cluster is to merge with no other from now on.
+  void keep_apart(ProcessContext&);
   void say_goodbye(ProcessContext&);
 
   // ---- from the peer process -----------------------------------------------------------------
@@ -181,7 +195,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   }
   bool has_other_policy(const Term& node) const;
   std::int64_t new_ring(const ProcessContext&) const;
-  void announce_claim(ProcessContext&);
+  void stop_if_superseded(ProcessContext&);
 
   Majority majority() const;
   Majority majority_beside_older_members() const;

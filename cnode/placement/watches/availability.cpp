@@ -23,6 +23,8 @@ bool Availability::is_view_whole() const {
 
 std::string Availability::why_no_view(Instant now) const {
   const Views* const core = views_.core();
+  if (views_.is_superseded())
+    return "the cluster has been recovered without this node, which is about to restart empty";
   if (views_.is_yielding()) return "the node hands its states to an older cluster; wait for that";
   if (stores_.lists.lacks_source()) return kNoListRemedy;
   if (ring_.minority() && !links_.note().empty()) return links_.note();
@@ -65,7 +67,7 @@ std::string Availability::why_not(Instant now) const {
   const std::string no_view = why_no_view(now), no_writes = why_no_writes(now);
   if (no_view.empty() || !no_writes.empty()) return no_writes;
   const NodeSet& foreign = views_.foreign();
-  if (foreign.empty() || views_.is_yielding()) return no_view;
+  if (foreign.empty() || views_.is_yielding() || !views_.unrelated().empty()) return no_view;
   return no_view + ". The other cluster, of " + to_text(to_term(foreign), 200) +
          ", lacks this node's states, so keep its data directory. The two merge once the older "
          "one has a quorum";

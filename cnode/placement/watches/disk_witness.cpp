@@ -84,7 +84,13 @@ void DiskWitness::announce(ProcessContext& context) {
 // One disk may have had writes that were never acknowledged, but not a majority of them.
 void DiskWitness::check_first_view(ProcessContext& context) {
   const DiskMarks marks = std::exchange(marks_at_start_, {});
-  if (views_.core()->record().cluster != cluster_at_start_ || !stores_.records.has_disk()) return;
+  // Old copies on most disks begin a new cluster, which goes on from the same data.
+  const ViewRecord& record = views_.core()->record();
+  const bool is_successor =
+      record.lineage.ancestors.contains(cluster_at_start_) ||
+      (record.lineage.has_parent() && record.lineage.parent == cluster_at_start_);
+  if ((record.cluster != cluster_at_start_ && !is_successor) || !stores_.records.has_disk()) return;
+
   const std::int64_t changes = views_.changes_at_activation();
   const auto had_more = [changes](const auto& each) { return each.second.checkpoints > changes; };
   const auto count = std::ranges::count_if(marks, had_more);

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <cstdio>
 #include <filesystem>
@@ -143,6 +144,53 @@ Result<bool> open_states(const DataDirectory& directory, const std::function<voi
   return true;
 }
 
+// Returns the folder. It gets its name when it is complete, so a start can resume after a crash.
+Result<std::string> move_store_aside(const DataDirectory& directory) {
+  namespace fs = std::filesystem;
+  const fs::path base = directory.path(), unfinished = base / "superseded.new";
+  try {
+    fs::create_directory(unfinished);
+    fs::permissions(unfinished, fs::perms::owner_all);
+    for (const std::string name : {MapFile::kName, StateFile::kName})
+      for (const char* const part : {"", "-wal", "-shm"})
+        if (fs::exists(base / (name + part)))
+          fs::rename(base / (name + part), unfinished / (name + part));
+
+    fs::path folder = base / "superseded";
+    for (int i = 1; fs::exists(folder); ++i) folder = base / ("superseded." + std::to_string(i));
+    fs::rename(unfinished, folder);
+    const FileDescriptor moved(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if (!moved || ::fsync(moved.get()) != 0) return system_error("cannot sync " + folder.string());
+    return folder.string();
+  } catch (const fs::filesystem_error& error) {
+    return Error{std::string("cannot set the superseded data aside: ") + error.what()};
+  }
+}
+
+// The file `views` is replaced last, since it says that this remains to be done.
+std::optional<Error> start_empty(const DataDirectory& directory, KeptRing& kept) {
+  const auto folder = move_store_aside(directory);
+  if (!folder) return Error{folder.error()};
+  for (const char* const name :
+       {kMarksFileName, kBehindFileName, MapFile::kCondemnedName, StateFile::kCondemnedName})
+    if (auto failed = directory.remove(name)) return failed;
+
+  kept.views = kept.views->emptied();
+  kept.warnings.push_back(
+      "the cluster has been recovered without this node, so its former data is kept in " + *folder);
+  return directory.write(kViewFileName, write_view_file(*kept.views));
+}
+
+std::optional<Error> follow_lineage(const DataDirectory& directory, KeptRing& kept) {
+  auto lineage = read_one<Lineage>(directory, kLineageFileName, read_lineage_file, kept.warnings);
+  if (!lineage) return Error{lineage.error()};
+  if (!*lineage) return std::nullopt;
+  if (!kept.views) return directory.remove(kLineageFileName);
+
+  kept.views->lineage = std::move(**lineage);
+  return kept.views->is_superseded() ? start_empty(directory, kept) : std::nullopt;
+}
+
 }  // namespace
 
 Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps,
@@ -162,6 +210,7 @@ Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps,
   auto views = read_one<ViewRecord>(directory, kViewFileName, read_view_file, kept.warnings);
   if (!views) return Error{views.error()};
   kept.views = std::move(*views);
+  if (const auto failed = follow_lineage(directory, kept)) return *failed;
   kept.directory = identity_of(directory);
   auto marks = read_one<DiskMarks>(directory, kMarksFileName, read_marks_file, kept.warnings);
   if (!marks) return Error{marks.error()};
@@ -216,7 +265,7 @@ std::optional<Error> read_serverring_files(const DataDirectory& directory,
 void forget_store(const DataDirectory& directory) {
   for (const char* const name : {MapFile::kName, StateFile::kName})
     for (const char* part : {"-wal", "-shm", ""}) directory.remove(std::string(name) + part);
-  for (const char* const name : {kViewFileName, kMarksFileName, kBehindFileName})
+  for (const char* const name : {kViewFileName, kLineageFileName, kMarksFileName, kBehindFileName})
     directory.remove(name);
   directory.remove(MapFile::kCondemnedName);
   directory.remove(StateFile::kCondemnedName);

@@ -117,7 +117,7 @@ void NodeProgram::start_files() {
     driver_.post([this, work = std::move(work)] { node_->run(work, Driver::now()); });
   };
   driver_.on_file([this, on_node](const std::string& name, const std::optional<Bytes>& content) {
-    if (name == kViewFileName)
+    if (name == kViewFileName || name == kLineageFileName)
       on_node([this, content](ProcessContext& in) { composition_->views_written(in, content); });
   });
   if (states_)

@@ -81,7 +81,7 @@ Dispatcher::Dispatcher(const MemberSettings& settings, const MemberClocks& clock
       views_(views),
       supervisors_(supervisors),
       resolver_(resolver),
-      access_(settings, peers, supervisors, resolver, store),
+      access_(settings, peers, views, supervisors, resolver, store),
       senders_([this](ProcessContext& own, const Term& sender, ServerAccess::Rows then) {
         access_.read(own, sender, std::move(then), RowKind::message);
       }),

@@ -125,7 +125,8 @@ void ServerAccess::find_owner(ProcessContext& context, const Term& server, const
     return at_owner(context, {owner.node.has_value(), owner.node.value_or(owner.why)});
   }
   for (const auto& [node, peer] : peers_.connected)
-    if (peer.hello && peer.hello->runs(name) && peers_.ring.is_up(node))
+    if (peer.hello && peer.hello->runs(name) && peers_.ring.is_up(node) &&
+        views_.kinship_of(node) != Kinship::foreign)
       return context.erpc(node, atom("supervisorring"), atom("find"), {name, id},
                           kActivationTimeout, at_owner);
   then(context, {failed, binary("no member runs that supervisor")});

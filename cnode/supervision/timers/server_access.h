@@ -8,6 +8,7 @@
 #include <optional>
 #include <vector>
 
+#include "cluster/member/current_view.h"
 #include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
 #include "otp/term/reason_text.h"
@@ -42,10 +43,11 @@ class ServerAccess {
   using Then = std::function<void(ProcessContext&, const ServerAnswer&)>;
   using Rows = std::function<void(ProcessContext&, const Result<std::vector<MessageRow>>&)>;
 
-  ServerAccess(const MemberSettings& settings, const Peers& peers, const Supervisors& supervisors,
-               OwnerResolver& resolver, Store& store)
+  ServerAccess(const MemberSettings& settings, const Peers& peers, const CurrentView& views,
+               const Supervisors& supervisors, OwnerResolver& resolver, Store& store)
       : settings_(settings),
         peers_(peers),
+        views_(views),
         supervisors_(supervisors),
         resolver_(resolver),
         store_(store) {}
@@ -75,6 +77,7 @@ class ServerAccess {
  private:
   const MemberSettings& settings_;
   const Peers& peers_;
+  const CurrentView& views_;
   const Supervisors& supervisors_;
   OwnerResolver& resolver_;
   Store& store_;

@@ -19,7 +19,8 @@ all() ->
      a_moved_directory_votes_and_its_copy_does_not, the_older_cluster_keeps_its_states,
      empty_nodes_wait_for_the_bootstrap, a_lone_node_keeps_its_data_under_a_new_name,
      a_c_node_names_the_cause_to_its_callers, displaced_states_are_restored,
-     epochs_exceed_those_of_the_younger_cluster].
+     epochs_exceed_those_of_the_younger_cluster, a_restored_cluster_stays_apart,
+     an_empty_cluster_joins_a_restored_one].
 
 a_lost_quorum_is_explained_and_forced_through_a_new_node(_Config) ->
     [A, B, C] = ring(["a", "b", "c"], ?README),
@@ -94,6 +95,31 @@ epochs_exceed_those_of_the_younger_cluster(_Config) ->
     true = in(New, fun() -> net_kernel:connect_node(Node) end),
     server_kit:await_owners(New, pool, ["a", "x"]),
     eventually(fun() -> [Epoch || Epoch <- Epochs(Old), Epoch =< Highest] end, [], 20000).
+
+%% A staging node with production's cookie brought its own states in, and paused the timers.
+a_restored_cluster_stays_apart(Config) ->
+    Env = (?README)#{cluster_size := 1},
+    [#{node := Node} = Staging] = ring(["s"], Env),
+    embedded_kit:restore(Staging, [1, 2], 1000, ["--paused"], Config),
+    [Production] = ring(["a"], Env),
+    5 = call(Production, 1, {add, 5}),
+
+    true = in(Production, fun() -> net_kernel:connect_node(Node) end),
+    await_log(Production, "The two share no data"),
+    ?assert(has(ring_cluster:status(node_name("a")), "shares no data with s@.*another cookie")),
+    ?assertEqual([6, 1], [call(Production, Id, {add, 1}) || Id <- [1, 2]]),
+    ?assertEqual([1001, 1001], [call(Staging, Id, {add, 1}) || Id <- [1, 2]]),
+    ?assertNot(has(ring_cluster:status(node_name("a")), "PAUSED")).
+
+an_empty_cluster_joins_a_restored_one(Config) ->
+    Env = (?README)#{cluster_size := 1},
+    [Empty] = ring(["e"], Env),
+    [#{node := Node} = Restored] = ring(["r"], Env),
+    embedded_kit:restore(Restored, [1], 1000, [], Config),
+
+    true = in(Empty, fun() -> net_kernel:connect_node(Node) end),
+    server_kit:await_owners(Empty, pool, ["e", "r"]),
+    ?assertEqual(1000, call(Empty, 1, get)).
 
 displaced_states_are_restored(_Config) ->
     [#{node := Node} = Lone] = ring(["a"], (?README)#{cluster_size := 1}),

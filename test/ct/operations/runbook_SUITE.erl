@@ -19,7 +19,8 @@ suite() -> [{timetrap, {seconds, 120}}].
 all() ->
     [under_quorum, under_keep_all, with_postgres, the_move_to_postgres_fires_no_timer_twice,
      a_member_of_the_last_release_pauses_too, a_stored_pause_opens,
-     the_stored_pause_of_a_restore_opens, a_lost_quorum_is_recovered, a_dead_machine_is_replaced].
+     the_stored_pause_of_a_restore_opens, a_lost_quorum_is_recovered, superseded_data_is_read,
+     a_dead_machine_is_replaced].
 
 init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
@@ -165,6 +166,30 @@ a_lost_quorum_is_recovered(_Config) ->
     await_output(Status, "health: ok.*the voters app4\\S+ app7\\S+ app8\\S+\n"),
     ring_cluster:kill_together([Survivor]),
     ?assertEqual([3], add_to_all(Third)).
+
+%% Members that were removed by force came back, and undid what the survivor had changed since.
+superseded_data_is_read(_Config) ->
+    [_, Remove, _] = runbook_kit:blocks("operate/runbook.md", "Recover from a lost quorum"),
+    [#{node := Node} = Survivor | Lost] = production_ring(),
+    ring_cluster:kill_together(Lost),
+    await_output("ringnode status --name app@10.0.0.4", "1 of 3 voters is up"),
+    type_on_hosts(Remove),
+    ?assertEqual([2], add_to_all(Survivor)),
+
+    ok = file:rename(ring_cluster:data_dir("app5"), ring_cluster:data_dir("app7")),
+    Returned = voters_kit:begin_start("app7", [Survivor], ?PRODUCTION),
+    server_kit:await_owners(Survivor, pool, ["app4", "app7"]),
+    ?assertEqual([3], add_to_all(Returned)),
+
+    [Run, Backup] = runbook_kit:blocks("operate/runbook.md", "Read superseded data"),
+    ["ringnode" | Words] = lists:droplast(words(Run)),
+    Folder = filename:join(ring_cluster:data_dir("app7"), lists:last(words(Run))),
+    ring_cluster:run_ringnode("old",
+                              Words ++ [Folder, "--cookie-file", ring_cluster:cookie_file()]),
+    embedded_kit:await_ready(#{node => node_name("old")}),
+    type_on_hosts(Backup),
+    {0, _} = ring_cluster:command(Node, words("restore --overwrite superseded.backup pool 1")),
+    ?assertEqual([1, 3], [embedded_kit:call(Survivor, Id, get) || Id <- [1, 2]]).
 
 a_dead_machine_is_replaced(_Config) ->
     [Ready, Status, Remove] = runbook_kit:blocks("operate/runbook.md", "Replace a dead machine"),

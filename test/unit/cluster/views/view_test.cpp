@@ -118,6 +118,57 @@ TEST(ViewFile, OfVersion2Loads) {
   EXPECT_EQ(decode_whole(write_view_file(record)).value(), decode_whole(file).value());
 }
 
+// From OTP 25, likewise: {supervisorring_lineage, 1, {9, 7, 20, 5, [{a@h, 11}],
+// [{7, 4, [11, 12, 13]}]}}.
+const Bytes kLineageVersion1 = test::from_hex(
+    "836803771673757065727669736f7272696e675f6c696e656167656101680661096107611461056c000000016802"
+    "7703614068610b6a6c000000016803610761046b00030b0c0d6a");
+
+TEST(LineageFile, OfVersion1Loads) {
+  const Lineage lineage = read_lineage_file(kLineageVersion1).value();
+  const Lineage::Ancestor known{ViewNumber{4}, {ReplicaId{11}, ReplicaId{12}, ReplicaId{13}}};
+  EXPECT_EQ(lineage, (Lineage{.cluster = ClusterId{9},
+                              .parent = ClusterId{7},
+                              .first_view = ViewNumber{20},
+                              .ring = 5,
+                              .heirs = {{atom("a@h"), ReplicaId{11}}},
+                              .ancestors = {{ClusterId{7}, known}}}));
+  EXPECT_EQ(decode_whole(write_lineage_file(lineage)).value(),
+            decode_whole(kLineageVersion1).value());
+}
+
+TEST(LineageFile, ThatIsCutShortOrOfAnotherVersionIsAnError) {
+  for (std::size_t size = 0; size < kLineageVersion1.size(); ++size)
+    EXPECT_FALSE(read_lineage_file(kLineageVersion1.substr(0, size))) << size;
+  EXPECT_FALSE(read_lineage_file(external_form(T("{supervisorring_lineage, 2, {9,0,0,0,[],[]}}"))));
+}
+
+TEST(ALineage, SupersedesOnlyAnAncestorThatHasGainedNoVoterSince) {
+  const Lineage lineage = read_lineage_file(kLineageVersion1).value();
+  const auto voters = [](std::int64_t stamp, std::int64_t replica) {
+    return Voters{.stamp = ViewNumber{stamp}, .replicas = {{atom("b@h"), ReplicaId{replica}}}};
+  };
+  EXPECT_TRUE(lineage.supersedes(ClusterId{7}, voters(99, 12)));
+  EXPECT_TRUE(lineage.supersedes(ClusterId{7}, voters(3, 14)));
+  EXPECT_FALSE(lineage.supersedes(ClusterId{7}, voters(99, 14)));
+  EXPECT_FALSE(lineage.supersedes(ClusterId{8}, voters(3, 12)));
+}
+
+// The file `lineage` is written first, so a crash can leave the old id in the file `views`.
+TEST(ALineage, SparesTheMembersOfItsFirstView) {
+  ViewRecord record{.installed = ViewNumber{4},
+                    .replica = ReplicaId{11},
+                    .cluster = ClusterId{7},
+                    .lineage = read_lineage_file(kLineageVersion1).value()};
+  EXPECT_FALSE(record.is_superseded());
+  record.installed = ViewNumber{21};
+  EXPECT_TRUE(record.is_superseded());
+  record.installed = ViewNumber{4};
+  record.replica = ReplicaId{12};
+  EXPECT_TRUE(record.is_superseded());
+  EXPECT_FALSE(record.emptied().is_superseded());
+}
+
 TEST(ViewFile, ThatIsCutShortOrTooLongIsAnError) {
   for (std::size_t size = 0; size < kVersion1.size(); ++size)
     EXPECT_FALSE(read_view_file(kVersion1.substr(0, size))) << size;

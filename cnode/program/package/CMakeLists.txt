@@ -14,7 +14,8 @@ install(FILES completion.bash DESTINATION share/bash-completion/completions RENA
   COMPONENT ringnode)
 
 # Only packages have these.
-install(FILES ringnode.service DESTINATION lib/systemd/system COMPONENT ringnode EXCLUDE_FROM_ALL)
+install(FILES ringnode.service ringnode-backup.service ringnode-backup.timer
+  DESTINATION lib/systemd/system COMPONENT ringnode EXCLUDE_FROM_ALL)
 install(FILES ringnode.default DESTINATION /etc/default RENAME ringnode
   COMPONENT ringnode EXCLUDE_FROM_ALL)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/_build/docs/ DESTINATION share/doc/supervisorring-doc/html

@@ -3,8 +3,8 @@
 -module(supervisorring_config).
 
 -export([role/0, version/0, program/0, program_args/0, program_env/0, join/0, may_join_connected/0,
-         log_level/0, lease_ms/0, leave_timeout_ms/0, has_quorum/0, joins_connected/0]).
--export([worker_process_args/0]).
+         log_level/0, lease_ms/0, leave_timeout_ms/0, has_quorum/0, joins_connected/0,
+         risks_split_brain/0, worker_process_args/0]).
 
 -define(APP, supervisorring).
 
@@ -84,6 +84,13 @@ log_level() ->
 -spec has_quorum() -> boolean().
 has_quorum() ->
     setting(partitions) =:= quorum.
+
+%% Whether this node joins others with the embedded store, and nobody has chosen its policy.
+-spec risks_split_brain() -> boolean().
+risks_split_brain() ->
+    Policy = application:get_env(?APP, partitions, nil),
+    (Policy =:= nil orelse Policy =:= undefined) andalso setting(store) =:= "embedded"
+        andalso is_alive() andalso not lists:member(setting(join), [undefined, []]).
 
 %% Members to join the ring by; none for a node without a name, which nobody could reach.
 -spec join() -> [node()].

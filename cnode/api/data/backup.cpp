@@ -330,6 +330,10 @@ void serve_store_request(ProcessContext& context, BackupSteps& steps, const Term
   if (request.is_tagged("messages", 3))
     return serve_message_request(context, {parts.dispatcher, parts.stores.store, parts.unowned},
                                  request[1], request[2], done);
+  if (request.is_atom("backed_up")) {
+    steps.note_backup(std::chrono::floor<std::chrono::seconds>(context.time().wall));
+    return done(atom("ok"));
+  }
   if (request.is_atom("restart_stale")) {
     parts.views.renew(context);
     return done(atom("ok"));

@@ -54,6 +54,10 @@ class BackupSteps final : public PeerTopic {
   // The hook runs at the end of a restore through any member.
   void on_restored(ProcessWork hook) { on_restored_ = std::move(hook); }
 
+  // The time since 1970 at which `ringnode backup` last completed a file through this member.
+  std::optional<std::chrono::seconds> last_backup() const { return last_backup_; }
+  void note_backup(std::chrono::seconds at) { last_backup_ = at; }
+
   Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override { connected_.erase(node); }
@@ -81,6 +85,7 @@ class BackupSteps final : public PeerTopic {
   std::map<std::int64_t, Round> rounds_;
   std::map<std::int64_t, Instant> holds_;
   ProcessWork on_restored_;
+  std::optional<std::chrono::seconds> last_backup_;
 };
 
 }  // namespace supervisorring

@@ -47,6 +47,8 @@ constexpr OfNode kOfNode[] = {
     {"unwritten", "supervisorring_unwritten_files", "Files that could not be written to disk"},
     {"uptime", "supervisorring_uptime_seconds", "Seconds since the program has started"},
     {"stuck", "supervisorring_stuck_callbacks", "Callbacks of C++ children that do not return"},
+    {"last_backup", "supervisorring_last_backup_timestamp_seconds",
+     "When a backup through this node was last completed, or 0"},
 };
 
 constexpr OfNode kOfCatchUp[] = {

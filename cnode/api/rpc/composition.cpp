@@ -359,6 +359,8 @@ Term Composition::Impl::status(ProcessContext& context) const {
   if (pause->is_of_restore()) fields.emplace_back(atom("restoring"), atom("true"));
   if (const NodeSet others = supervision.state()->views.unrelated(); !others.empty())
     fields.emplace_back(atom("unrelated_cluster"), to_term(others));
+  if (const auto at = backup_steps->last_backup())
+    fields.emplace_back(atom("last_backup"), integer(at->count()));
   if (witness && !witness->loss().empty())
     fields.emplace_back(atom("lost_writes"), binary(witness->loss()));
   if (const std::string error = config.http_error(); !error.empty())

@@ -32,6 +32,10 @@ void write_backup(const AdminOptions& options, OutputFile& output, std::ostream&
   const std::string name = output.is_standard_output() ? "the backup" : output.name();
   warn_of_backup_kind(name, snapshot[2], errors);
   out << name << " has " << children << " children and " << states << " states\n";
+
+  // This is only for the node's metric, so the backup stands whatever the answer is.
+  if (!snapshot[2].is_atom("stale"))
+    (void)store.connection().rpc("supervisorring", "store", {atom("backed_up")}, options.timeout);
 }
 
 }  // namespace

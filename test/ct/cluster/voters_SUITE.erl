@@ -109,7 +109,10 @@ a_restored_cluster_stays_apart(Config) ->
     ?assert(has(ring_cluster:status(node_name("a")), "shares no data with s@.*another cookie")),
     ?assertEqual([6, 1], [call(Production, Id, {add, 1}) || Id <- [1, 2]]),
     ?assertEqual([1001, 1001], [call(Staging, Id, {add, 1}) || Id <- [1, 2]]),
-    ?assertNot(has(ring_cluster:status(node_name("a")), "PAUSED")).
+    ?assertNot(has(ring_cluster:status(node_name("a")), "PAUSED")),
+
+    ?assertMatch({0, _}, command(Node, ["backup", embedded_kit:backup_file(Config)])),
+    ?assert(abs(status(Staging, last_backup) - os:system_time(second)) < 60).
 
 an_empty_cluster_joins_a_restored_one(Config) ->
     Env = (?README)#{cluster_size := 1},

@@ -121,7 +121,7 @@ dashboard_and_alerts_name_what_there_is(Config) ->
     {Beam, Port} = proplists:get_value(member, Config),
     server_kit:supervise(Beam, [{name, pool}, {on_demand, tally_server}]),
     {200, OfBeam} = get(Port, "/metrics"),
-    Named = [Name || File <- ["dashboard.json", "alerts.yml"],
+    Named = [Name || File <- ["dashboard.json", "alerts.yml", "backup-alerts.yml"],
                      Name <- names(element(2, file:read_file(monitoring(File))))],
     ?assert(length(Named) > 20),
     ?assertEqual([], lists:usort(Named) -- names(OfCNode ++ OfBeam)).

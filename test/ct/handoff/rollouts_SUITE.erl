@@ -1,0 +1,255 @@
+%% Deploys, canaries and rollbacks in which nothing fails but the user's own release.
+-module(rollouts_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2, node_name/1]).
+-import(eventually, [eventually/3, eventually/4]).
+
+-define(SUP, games).
+-define(MS, 20000).
+-define(SERVER,
+        "init(_) -> {ok, #{value => 0, tags => []}}. handle_info(_, S) -> {noreply, S}."
+        " handle_call(tags, _, S) -> {reply, map_get(tags, S), S};"
+        " handle_call(add, _, #{value := N} = S) -> {reply, N + 1, S#{value := N + 1}}.").
+
+suite() -> [{timetrap, {seconds, 90}}].
+
+all() ->
+    [a_stop_of_the_tree_deletes_no_child, a_handoff_deletes_no_linked_child,
+     migrate_reaches_the_new_instance_by_name, a_taken_name_has_its_remedy_logged,
+     a_node_without_the_code_is_not_ready,
+     a_rollback_keeps_a_field_and_a_key, a_large_state_moves, a_saved_regex_is_compiled_again].
+
+init_per_suite(Config) ->
+    [{workers, cpp_workers:compile("test/ct/workers/rollout_worker.cpp", [])} | Config].
+
+end_per_suite(_Config) -> ok.
+
+%% Transient children
+
+%% A child that was linked to a later sibling of its supervisor was deleted with its checkpoint.
+a_stop_of_the_tree_deletes_no_child(_Config) ->
+    A = beam("a", []),
+    Ids = ids(game, 4),
+    in(A, fun() ->
+        Args = [{local, ?SUP}, rollout_child, {ring, #{}}],
+        Ring = #{id => ring, type => supervisor, start => {supervisorring, start_link, Args}},
+        Events = fun(Name) -> #{id => Name, start => {gen_event, start_link, [{local, Name}]}} end,
+        Slow = #{id => slow, shutdown => 200, start => {?MODULE, start_slow, []}},
+        Start = fun() ->
+            Tree = {tree, [Events(repo), Ring, Slow, Events(topics)]},
+            {ok, Top} = supervisor:start_link(rollout_child, Tree),
+            unlink(Top),
+            Top
+        end,
+        Subscribe = fun() -> [true = call(Id, {link, whereis(topics)}) || Id <- Ids] end,
+        First = Start(),
+        add_saved(Ids),
+
+        Subscribe(),
+        ok = gen_server:stop(First),
+        Second = Start(),
+        await_values(Ids),
+
+        Subscribe(),
+        Old = whereis(topics),
+        exit(whereis(repo), kill),
+        dropin_kit:await_gone(Old),
+        _ = supervisor:which_children(Second),
+        await_values(Ids),
+
+        %% Their own stops still remove them.
+        [ok = call(Id, {stop, Why}) || {Id, Why} <- [{game1, normal}, {game2, shutdown}]],
+        Listed = fun() ->
+            lists:sort([Id || {Id, _, _, _} <- supervisorring:which_children(?SUP)])
+        end,
+        eventually(Listed, [game3, game4], ?MS)
+    end).
+
+%% It ignores the shutdown, so the children's exits are handled before their supervisor stops.
+start_slow() ->
+    {ok, spawn_link(fun() -> process_flag(trap_exit, true), timer:sleep(infinity) end)}.
+
+a_handoff_deletes_no_linked_child(_Config) ->
+    [A, B] = [beam("a", []), beam("b", ["a"])],
+    [supervise(Member, #{}) || Member <- [A, B]],
+    server_kit:await_owners(A, ?SUP, ["a", "b"]),
+    {Games, Rooms} = {ids(game, 24), ids(room, 24)},
+    in(A, fun() ->
+        add_saved(Games ++ Rooms),
+        [true = call(Game, {link, supervisorring:whereis(?SUP, Room)})
+         || {Game, Room} <- lists:zip(Games, Rooms)]
+    end),
+
+    supervise(beam("c", ["a"]), #{}),
+    await_placed(A, Games ++ Rooms, ["a", "b", "c"]),
+    in(A, fun() -> await_values(Games ++ Rooms) end).
+
+%% Handoffs
+
+migrate_reaches_the_new_instance_by_name(_Config) ->
+    A = beam("a", []),
+    supervise(A, #{}),
+    Ways = [{erpc, start_link}, {task, start_link}, {old, start_link}, {managed, start_link},
+            {stop, start_link}, {called_back, start_managed}],
+    Ids = [Id || {Id, _} <- Ways],
+    in(A, fun() ->
+        {ok, _} = rollout_child:start_manager(),
+        [{ok, _} = supervisorring:start_child(?SUP, rollout_child:spec(Id, Start, transient))
+         || {Id, Start} <- Ways],
+        [ok = call(Id, {set, 1000}) || Id <- Ids]
+    end),
+
+    B = beam("b", ["a"]),
+    {ok, _} = in(B, fun rollout_child:start_manager/0),
+    supervise(B, #{}),
+    server_kit:await_owners(A, ?SUP, ["a", "b"]),
+    ok = in(A, fun() -> supervisorring:drain([]) end),
+    await_placed(B, Ids, ["b"]),
+    in(B, fun() -> await_values(Ids) end),
+
+    %% The child that has stopped itself in migrate/3 is still stored.
+    ok = in(A, fun supervisorring:undrain/0),
+    ring_cluster:stop_beam(B),
+    await_placed(A, Ids, ["a"]).
+
+a_taken_name_has_its_remedy_logged(_Config) ->
+    [A, B] = [beam("a", []), beam("b", ["a"])],
+    supervise(A, #{}),
+    Ids = ids(game, 24),
+    in(A, fun() -> add_saved(Ids) end),
+
+    in(B, fun() -> [{ok, _} = gen_event:start({local, Id}) || Id <- Ids] end),
+    supervise(B, #{}),
+    eventually(fun() -> dropin_kit:lines(A, "handoff: :stop_first") =/= [] end, true, ?MS).
+
+a_large_state_moves(Config) ->
+    Env = #{workers => [proplists:get_value(workers, Config)]},
+    A = beam("a", [], Env),
+    server_kit:supervise(A, [{name, ?SUP}]),
+    in(A, fun() ->
+        {ok, _} = supervisorring:start_child(?SUP, #{id => 1, start => {index, start_link, [1]}}),
+        ok = call(1, {fill, 70 bsl 20})
+    end),
+
+    server_kit:c_node("x", ["a"], [?SUP], [], Config),
+    server_kit:await_owners(A, ?SUP, ["a", "x"]),
+    ok = in(A, fun() -> supervisorring:drain([]) end),
+    await_placed(A, [1], ["x"]),
+    ?assertEqual(70 bsl 20, in(A, fun() -> call(1, size) end)).
+
+%% Releases that lack something
+
+a_node_without_the_code_is_not_ready(_Config) ->
+    [A, B] = [beam("a", []), beam("b", ["a"])],
+    Define = fun() ->
+        dropin_kit:define(counter, ?SERVER),
+        dropin_kit:define(room, "start_link() -> gen_event:start_link().")
+    end,
+    Supervise = fun(Member) ->
+        [server_kit:supervise(Member, Options)
+         || Options <- [[{name, counters}, {on_demand, counter}], [{name, ?SUP}]]]
+    end,
+    in(A, Define),
+    Supervise(A),
+    Room = #{id => 1, start => {room, start_link, []}},
+    {ok, _} = in(A, fun() -> supervisorring:start_child(?SUP, Room) end),
+    [1] = in(A, fun() -> call_all(counters, lists:seq(1, 20), add) end),
+
+    in(B, fun() -> dropin_kit:define(counter, "unrelated() -> ok.") end),
+    Supervise(B),
+    Missing = fun() ->
+        lists:sort([Code || #{missing_code := Code} <- voters_kit:status(B, supervisors)])
+    end,
+    eventually(Missing, [[counter], [room]], ?MS),
+    eventually(fun() -> lists:usort(problems(B, not_serving)) end, [missing_code], ?MS),
+    ?assertEqual([2], in(A, fun() -> call_all(counters, lists:seq(1, 20), add) end)),
+    ?assertEqual([1], in(A, fun() -> call_all(counters, lists:seq(21, 40), add) end)),
+
+    in(B, Define),
+    eventually(fun() -> problems(B, not_serving) end, [], ?MS).
+
+%% A later release has saved the field `tags', and has a handler of that name.
+a_rollback_keeps_a_field_and_a_key(Config) ->
+    A = beam("a", [], #{workers => [proplists:get_value(workers, Config)]}),
+    server_kit:supervise(A, [{name, ?SUP}, {on_demand, rolled_back}]),
+    Keyed = fun() -> supervisorring:call(?SUP, 1, tags, [{idempotency_key, key}]) end,
+    in(A, fun() ->
+        server_kit:import(?SUP, [1], {'$server', 1, 1, #{value => 7, tags => [new]}, 0, #{}}),
+        ?assertMatch({error, {bad_request, _}}, Keyed()),
+        ?assertEqual(8, call(1, add)),
+        Crashes = fun() ->
+            #{supervisors := [#{servers := #{crashes := Count}}]} = supervisorring:status(),
+            Count
+        end,
+        eventually(Crashes, 1, ?MS),
+        dropin_kit:define(later, ?SERVER),
+        ok = gen_server:stop(supervisorring_global:global_name(?SUP))
+    end),
+
+    server_kit:supervise(A, [{name, ?SUP}, {on_demand, later}]),
+    ?assertEqual({[new], 9}, in(A, fun() -> {Keyed(), call(1, add)} end)).
+
+%% Since OTP 28, a compiled pattern is a reference that dies with its VM.
+a_saved_regex_is_compiled_again(_Config) ->
+    A = beam("a", []),
+    in(A, fun() ->
+        {ok, _} = application:ensure_all_started(elixir),
+        dropin_kit:define(filter, ?SERVER)
+    end),
+    server_kit:supervise(A, [{name, filters}, {on_demand, filter}]),
+    supervise(A, #{}),
+    in(A, fun() ->
+        {ok, Regex} = 'Elixir.Regex':compile(<<"spam">>, <<"i">>),
+        Dead = [{Regex#{re_pattern := {re_pattern, 0, 0, 0, make_ref()}}}],
+        server_kit:import(filters, [1], {'$server', 1, 1, #{value => 0, tags => Dead}, 0, #{}}),
+        add_saved([game]),
+        [ok = call(game, Request) || Request <- [{set, Dead}, save]],
+        server_kit:kill(?SUP, game),
+
+        [?assert('Elixir.Regex':'match?'(Loaded, <<"Spam!">>))
+         || [{Loaded}] <- [supervisorring:call(filters, 1, tags), call(game, get)]]
+    end).
+
+%% Helpers
+
+beam(Name, Join) -> beam(Name, Join, #{}).
+
+beam(Name, Join, Env) ->
+    ring_cluster:start_dropin(Name, Env#{join => lists:map(fun ring_cluster:node_name/1, Join)}).
+
+supervise(Member, Flags) ->
+    in(Member, fun() ->
+        {ok, Pid} = supervisorring:start_link({local, ?SUP}, rollout_child, {ring, Flags}),
+        unlink(Pid)
+    end).
+
+ids(Kind, Count) -> [list_to_atom(lists:concat([Kind, N])) || N <- lists:seq(1, Count)].
+
+add_saved(Ids) ->
+    [begin
+         {ok, _} = supervisorring:start_child(?SUP, rollout_child:spec(Id, start_link, transient)),
+         ok = call(Id, {set, 1000}),
+         ok = call(Id, save)
+     end || Id <- Ids].
+
+call(Id, Request) -> supervisorring:call(?SUP, Id, Request, ?MS).
+
+call_all(Sup, Ids, Request) ->
+    lists:usort([supervisorring:call(Sup, Id, Request, ?MS) || Id <- Ids]).
+
+await_values(Ids) -> eventually(fun() -> catch call_all(?SUP, Ids, get) end, [1000], ?MS).
+
+%% Waits until each child runs on its owner, and those are the named members.
+await_placed(Member, Ids, Names) ->
+    Places = fun() ->
+        lists:usort([{catch node(supervisorring:whereis(?SUP, Id)), supervisorring:find(?SUP, Id)}
+                     || Id <- Ids])
+    end,
+    eventually(Member, Places, [{node_name(Name), node_name(Name)} || Name <- Names], ?MS).
+
+problems(Member, Level) ->
+    #{problems := Problems} = voters_kit:status(Member, health),
+    [Cause || #{cause := Cause, level := Of} <- Problems, Of =:= Level].

@@ -1,0 +1,43 @@
+// The classes of rollouts_SUITE. Each of the servers falls short of its module in one way.
+#include <supervisorring/actor.h>
+
+#include <stdexcept>
+#include <string>
+
+using namespace supervisorring;
+
+struct Count {
+  std::int64_t value = 0;
+};
+SR_STATE(Count, 1, value);
+
+// It has neither the field `tags` nor the request for it.
+struct Narrow : Actor<Narrow, Count> {
+  std::int64_t add() { return ++state.value; }
+};
+SR_HANDLERS(Narrow, add);
+
+struct Forgetful : Actor<Forgetful> {
+  std::int64_t add() { return ++value; }
+  std::int64_t value = 0;
+};
+SR_HANDLERS(Forgetful, add);
+
+struct Broken : Actor<Broken, Count> {
+  void setup() { throw std::runtime_error("the model is missing"); }
+};
+SR_HANDLERS(Broken);
+
+struct Index : Actor<Index, std::string> {
+  void fill(std::size_t bytes) { state.assign(bytes, 'x'); }
+  std::size_t size() const { return state.size(); }
+};
+SR_HANDLERS(Index, fill, size);
+
+SUPERVISORRING_WORKERS(registry) {
+  registry.add<Narrow>("narrow");
+  registry.add<Narrow>("rolled_back");
+  registry.add<Forgetful>("forgetful");
+  registry.add<Broken>("broken");
+  registry.add<Index>("index");
+}

@@ -375,16 +375,18 @@ void LocalSup::native_started(ProcessContext& context, StartToken token, const T
 
 void LocalSup::restore(ProcessContext& context, const Term& id, Role role, Restored then) {
   if (!parts_.store.may_have({sup_->name, id})) return then(context, std::optional<Term>());
-  const Store::Answer restored = [self = context.self(), then = std::move(then)](
+  const Store::Answer restored = [this, self = context.self(), then = std::move(then)](
                                      ProcessContext& in, const StoreResult& result) {
-    in.run_in(self, [then, result](ProcessContext& own) {
+    in.run_in(self, [this, then, result](ProcessContext& own) {
       if (!result)
         return then(own, Error{result.reason().as_text().value_or(to_text(result.reason(), 200))});
       if (!result.value().is_tuple(2)) return then(own, std::optional<Term>());
       const Result<Term> state = decode_state(result.value()[0].bytes());
       if (!state) return then(own, Error{state.error()});
       const auto record = ServerRecord::from(*state);
-      then(own, std::optional(record ? record->term(result.value()[1]) : *state));
+      fallback_starts_.mark_takeover(
+          own, record ? record->term(result.value()[1]) : *state,
+          [then](ProcessContext& last, const Term& found) { then(last, std::optional(found)); });
     });
   };
   const ChildKey child{sup_->name, id};

@@ -19,7 +19,7 @@ suite() -> [{timetrap, {seconds, 90}}].
 all() ->
     [a_stop_of_the_tree_deletes_no_child, a_handoff_deletes_no_linked_child,
      migrate_reaches_the_new_instance_by_name, a_taken_name_has_its_remedy_logged,
-     a_node_without_the_code_is_not_ready,
+     a_node_without_the_code_is_not_ready, a_beam_serves_what_a_class_cannot,
      a_rollback_keeps_a_field_and_a_key, a_large_state_moves, a_saved_regex_is_compiled_again].
 
 init_per_suite(Config) ->
@@ -170,6 +170,33 @@ a_node_without_the_code_is_not_ready(_Config) ->
 
     in(B, Define),
     eventually(fun() -> problems(B, not_serving) end, [], ?MS).
+
+a_beam_serves_what_a_class_cannot(Config) ->
+    A = beam("a", []),
+    Sups = [narrow, forgetful, broken],
+    {Old, New} = {lists:seq(1, 20), lists:seq(21, 40)},
+    in(A, fun() -> [dropin_kit:define(Sup, ?SERVER) || Sup <- Sups] end),
+    [server_kit:supervise(A, [{name, Sup}, {on_demand, Sup}]) || Sup <- Sups],
+    in(A, fun() ->
+        [[1] = call_all(Sup, Old, add) || Sup <- Sups],
+        [ok = supervisorring:terminate_child(Sup, Id) || Sup <- Sups, Id <- Old]
+    end),
+
+    #{node := Cpp} = CNode = server_kit:c_node("x", ["a"], Sups, [], Config),
+    [server_kit:await_owners(A, Sup, ["a", "x"]) || Sup <- Sups],
+    in(A, fun() ->
+        [?assertEqual({Sup, [2], [1]}, {Sup, call_all(Sup, Old, add), call_all(Sup, New, add)})
+         || Sup <- Sups],
+        #{health := #{problems := Problems}} = dropin_kit:ask(Cpp, status, []),
+        ?assertEqual(3, length([Sent || #{cause := children_sent_back} = Sent <- Problems]))
+    end),
+
+    ring_cluster:signal(CNode, "TERM"),
+    ?assertEqual(0, ring_cluster:await_exit(CNode, ?MS)),
+    in(A, fun() ->
+        [?assertEqual({Sup, [2], [[]]}, {Sup, call_all(Sup, New, add), call_all(Sup, New, tags)})
+         || Sup <- Sups]
+    end).
 
 %% A later release has saved the field `tags', and has a handler of that name.
 a_rollback_keeps_a_field_and_a_key(Config) ->

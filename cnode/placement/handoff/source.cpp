@@ -214,6 +214,8 @@ void Source::transferred(Handoff& handoff, const Done& done, Instant now) {
   if (plan.purpose == Purpose::replay) {
     if (saved_->standing(plan.id) == Standing::stale)
       return fail(handoff, "its own saved state has been replaced", true, now);
+    if (done.callback != Callback::conflict && saved_->has_longer_branch(plan.id))
+      return fail(handoff, "another saved state has a longer history", false, now);
     send(handoff, Abort{});
     resume(handoff);
     if (done.callback != Callback::conflict)

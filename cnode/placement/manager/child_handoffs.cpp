@@ -367,7 +367,11 @@ void ChildHandoffs::drop_undefined(const handoff::Outcome& outcome) {
 void ChildHandoffs::conclude_local(const handoff::Outcome& outcome) {
   const Term& id = outcome.id;
   if (outcome.transient) return;
-  if (outcome.purpose == handoff::Purpose::replay) {
+  const bool is_replay = outcome.purpose == handoff::Purpose::replay;
+  if (is_replay && outcome.failure && parts_.saved->has_longer_branch(id)) {
+    // Its successor starts from the longer history, and reports that it drops this one.
+    parts_.endings.depose(id);
+  } else if (is_replay) {
     parts_.saved->settle(id);
     if (outcome.failure)
       parts_.effects.add(handoff::Dropped{id, "its checkpoints diverged: " + *outcome.failure});

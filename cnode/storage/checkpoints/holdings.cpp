@@ -312,7 +312,10 @@ class Holdings::OfSupervisor final : public SavedStates {
     for (const store::RecordPtr& record : states(id)) {
       const Holding& own = holder(id);
       Standing part = standing_in(*record, own.basis(record->key.part), how);
-      if (part == Standing::diverged && gives_way(id, *record)) part = Standing::stale;
+      // A server on demand has no conflict function, and has saved all that it has.
+      if (part == Standing::diverged && holdings_.tables_.is_unlisted(child(id)) &&
+          is_shorter(id, *record))
+        part = Standing::stale;
       if (part == Standing::stale && is_known(own, record->key.part)) return part;
       if (part == Standing::stale) part = Standing::latest;
       worst = std::max(worst, part);
@@ -326,6 +329,11 @@ class Holdings::OfSupervisor final : public SavedStates {
       const store::Versions& versions = record->versions;
       return diverged_from(versions, basis_of_new(versions, {}, Consistency::branching)) != nullptr;
     });
+  }
+
+  bool has_longer_branch(const Term& id) const override {
+    return standing(id) == Standing::diverged &&
+           std::ranges::any_of(states(id), [&](const auto& each) { return is_shorter(id, *each); });
   }
 
   bool is_outranked(const Term& id) const override {
@@ -372,13 +380,11 @@ class Holdings::OfSupervisor final : public SavedStates {
     return records;
   }
 
-  // Without a conflict function, the running instance would prevail over a longer history. A server
-  // on demand has saved all that it has, so it can start again from that one.
-  bool gives_way(const Term& id, const store::Record& record) const {
+  bool is_shorter(const Term& id, const store::Record& record) const {
     const Basis& basis = holder(id).basis(record.key.part);
-    return holdings_.tables_.is_unlisted(child(id)) &&
-           to_restore(record.versions, basis, Consistency::branching)->number <
-               to_restore(record.versions, {}, Consistency::branching)->number;
+    const store::Version* const own = to_restore(record.versions, basis, Consistency::branching);
+    return own != nullptr &&
+           own->number < to_restore(record.versions, {}, Consistency::branching)->number;
   }
 
   // False: the instance may only seem stale, because this member lags or did when it began.

@@ -30,6 +30,8 @@ class SavedStates {
   virtual Standing standing(const Term& /*id*/) const { return Standing::unsaved; }
   // Tells whether the store has several concurrent states, of which no one includes the others.
   virtual bool has_branches(const Term& /*id*/) const { return false; }
+  // Tells whether one of those states has had more saves than that of the instance here.
+  virtual bool has_longer_branch(const Term& /*id*/) const { return false; }
   // Tells whether another instance has learnt a higher epoch than the one here.
   virtual bool is_outranked(const Term& /*id*/) const { return false; }
   virtual Revision revision(const Term& /*id*/) const { return {}; }

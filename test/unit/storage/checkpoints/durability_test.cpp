@@ -80,5 +80,31 @@ TEST(Durability, TheLongerHistorySurvivesAStartInAnotherOrder) {
   EXPECT_EQ(cluster.count(kNames[2], "new"), 20);
 }
 
+TEST(Durability, SoDoesThatOfAChildWithoutAConflictFunction) {
+  sim::SimClusterOptions options{.children = 9, .keeps_list = true, .saves = true};
+  options.has_conflict = false;
+  options.states_on_disk = true;
+  SimCluster cluster(options);
+  const auto stop = [&](const std::string& name) {
+    cluster.leave(name);
+    ASSERT_TRUE(cluster.run_until([&] { return !cluster.runs(name); }, seconds(30)));
+  };
+  start_all(cluster);
+  const std::vector<std::string> ids{"c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8", "c9"};
+  for (const std::string& id : ids) ASSERT_EQ(cluster.increment(kNames[0], id), 1);
+  stop(kNames[2]);
+  stop(kNames[1]);
+  for (int i = 2; i <= 21; ++i)
+    for (const std::string& id : ids) ASSERT_EQ(cluster.increment(kNames[0], id), i);
+  stop(kNames[0]);
+
+  cluster.start(kNames[2]);
+  cluster.advance(seconds(15));
+  for (const std::string& id : ids) ASSERT_EQ(cluster.increment(kNames[2], id), 2);
+  for (const std::string& name : {kNames[1], kNames[0]}) cluster.start(name, kNames[2]);
+  cluster.advance(seconds(15));
+  for (const std::string& id : ids) EXPECT_EQ(cluster.count(kNames[2], id), 21) << id;
+}
+
 }  // namespace
 }  // namespace supervisorring::durability_test

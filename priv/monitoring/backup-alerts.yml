@@ -3,10 +3,13 @@
 groups:
   - name: supervisorring-backups
     rules:
-      # Only the member that was asked knows of a backup, and only until it restarts.
+      # Only the member that was asked knows of a backup, and only until it restarts. A new cluster
+      # has a day for its first one.
       - alert: NoRecentBackup
         expr: >
-          time() - max(max_over_time(supervisorring_last_backup_timestamp_seconds[2d])) > 26 * 3600
+          time() - max without (instance, pod)
+            (max_over_time(supervisorring_last_backup_timestamp_seconds[2d])) > 26 * 3600
+          and max without (instance, pod) (supervisorring_last_backup_timestamp_seconds offset 26h)
         for: 1h
         annotations:
           summary: No backup has been completed for more than a day.

@@ -142,7 +142,11 @@ prometheus_takes_metrics_and_alerts(Config) ->
                                        " 1>&2; echo $?")),
             ?assertNotEqual(nomatch, string:find(os:cmd(Promtool ++ " check rules " ++
                                                         monitoring("alerts.yml")),
-                                                 "SUCCESS: 17 rules found"))
+                                                 "SUCCESS: 17 rules found")),
+
+            Cases = "/test/ct/operations/http_SUITE_data/backup_alerts_test.yml",
+            Tested = os:cmd([Promtool, " test rules ", ring_cluster:root(), Cases]),
+            ?assertNotEqual(nomatch, string:find(Tested, "SUCCESS"), Tested)
     end.
 
 monitoring(File) -> filename:join([ring_cluster:root(), "priv", "monitoring", File]).

@@ -128,7 +128,8 @@ Succession succession_of(Voters voters, const Promises& promises) {
   };
   const bool uses_force =
       any([&](const Promise& each) { return std::ranges::any_of(each.forced_out, is_forced); });
-  if (!uses_force && voters.has_quorum(recorded)) return Succession::continues;
+  if (!uses_force && (voters.has_quorum(recorded) || mutated(Mutation::no_quorum)))
+    return Succession::continues;
 
   const bool has_original =
       any([&](const Promise& each) { return each.voters.ring == voters.ring && !each.is_copy; });

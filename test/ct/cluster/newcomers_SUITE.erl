@@ -149,11 +149,11 @@ the_longer_history_survives_with_a_childs_migrate(_Config) ->
     await_values(A, Ids).
 
 %% The other states make the merge take several pages.
-a_merge_resets_no_busy_server(Config) ->
+a_merge_resets_no_busy_server(_Config) ->
     Readme = (?QUORUM)#{join => connected},
     [#{node := Older} = Old] = embedded_kit:ring(["x"], Readme),
     [New] = embedded_kit:ring(["a"], Readme),
-    embedded_kit:restore(New, lists:seq(1, 5000), 1, [], Config),
+    fill(New, 5000),
     Busy = [{Member, keep_adding(Member)} || Member <- [Old, New]],
 
     true = in(New, fun() -> net_kernel:connect_node(Older) end),
@@ -163,6 +163,13 @@ a_merge_resets_no_busy_server(Config) ->
 
     ?assertEqual([11, 11], [lists:min(replies(Member, Callers)) || {Member, Callers} <- Busy]),
     ?assertEqual(false, voters_kit:status(Old, displaced)).
+
+%% A restore would keep the cluster from merging.
+fill(Member, Count) ->
+    Add = fun(First) ->
+        [1 = supervisorring:call(pool, Id, {add, 1}, 30000) || Id <- lists:seq(First, Count, 50)]
+    end,
+    in(Member, fun() -> _ = server_kit:in_parallel(50, Add), ok end).
 
 %% Returns the callers of servers that have counted to 10, and that only this member knows.
 keep_adding(#{node := Node} = Member) ->

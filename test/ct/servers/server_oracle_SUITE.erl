@@ -137,12 +137,22 @@ suspended(Pid, Fun) ->
 
 observed(Result, Before) ->
     {Count, #subject{deferred = Deferred} = Subject} = settle(4, Before),
+    Subject#subject.kind =:= class andalso await_log(),
     Answers = [{Request, answer(gen_server:wait_response(Request, 0))} || Request <- Deferred],
     Seen = #{result => Result, count => Count, saved => saved(Count, Subject),
              deferred => [Answer || {_, Answer} <- Answers], notes => flush(note),
              effects => flush(effect), logs => flush(log) ++ crashes_in(flush(line))},
     {maps:map(fun(_, Value) -> normalised(Value) end, Seen),
      Subject#subject{deferred = [Request || {Request, timeout} <- Answers]}}.
+
+%% A line of the worker process passes the port program, and then a helper of that port's owner. The
+%% helper ends when it has caught up.
+await_log() ->
+    true = supervisorring_inputs:request(has_class, [compared_worker]),
+    {dictionary, Keys} = process_info(whereis(supervisorring_port), dictionary),
+    [receive {'DOWN', Monitor, process, _, _} -> ok end
+     || {{supervisorring_background, log}, {Helper, _}} <- Keys,
+        Monitor <- [monitor(process, Helper)]].
 
 answer({reply, Reply}) -> Reply;
 answer({error, {Reason, _Server}}) -> {failed, Reason};

@@ -62,7 +62,8 @@ a_request_that_programs_die_of_is_given_up(Config) ->
         ?assertMatch({error, {no_program, _}}, gen_server:call(?SUP, {exit, 9}, infinity)),
         eventually(fun() -> supervisor:which_children(?SUP) end, [], 10000)
     end),
-    ?assertMatch([_], lines(Config, "1 requests are given up")).
+    %% The check for missing modules may have had a request open too.
+    eventually(fun() -> length(lines(Config, " requests are given up")) end, 1, 10000).
 
 %% On `left', the caller would take its own child at the next owner for that of somebody else.
 a_change_that_is_open_at_a_leave_may_have_been_made(Config) ->

@@ -30,13 +30,22 @@ check_beam() {
   elixir -pa "$root/_build/default/lib/supervisorring/ebin" "$root/test/releases/beam.exs"
 }
 
+# Release 0.8 and later ones have a table of their commands.
+commands_in() {
+  if [ -f "$1/commands/table.h" ]; then
+    grep -oP '^ *\{"\K[a-z]+' "$1/commands/table.h"
+  else
+    grep -ozP 'add_subcommand\(\s*"\K[a-z]+' -rh "$1" | tr '\0' '\n'
+  fi
+}
+
 check_commands() {
   local word help="" cli
   cli=$(find cnode -type d -name cli)
   while read -r word; do
     help+=$("$root/priv/ringnode" "$word" --help)
     grep -q "Usage: .*ringnode $word" <<<"$help" || { echo "ringnode $word is gone"; return 1; }
-  done < <(grep -ozP 'add_subcommand\(\s*"\K[a-z]+' -rh "$cli" | tr '\0' '\n')
+  done < <(commands_in "$cli")
   [ -n "$help" ]
   while read -r word; do
     grep -qE -- "^ *$word\\b" <<<"$help" || { echo "the flag $word is gone"; return 1; }

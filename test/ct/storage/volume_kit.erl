@@ -37,14 +37,15 @@ run(Rooms, Env) ->
     Backup = Measure(Busy, fun() -> ringnode(A, ["backup", File]) end),
     Export = Measure(Busy, fun() -> ringnode(A, ["export", "rooms", Json]) end),
     check_export(Json, length(Rooms)),
+    %% A cluster no longer merges once it has been restored.
+    Merges = [{merge, merge(Each, Members, Rooms)} || Each <- Older],
     Delete = Measure([], fun() -> delete(A, Rooms) end),
     Restore = Measure([], fun() -> ringnode(A, ["restore", File, "rooms"]) end),
     check(B, Rooms),
     [ok = file:delete(Each) || Each <- [File, Json]],
 
     [{restart, Restart}, {scrub, Scrub}, {join, Join}, {backup, Backup}, {export, Export},
-     {delete, Delete}, {restore, Restore}
-     | [{merge, merge(Each, Members, Rooms)} || Each <- Older]].
+     {delete, Delete}, {restore, Restore} | Merges].
 
 %% The ring
 

@@ -81,10 +81,15 @@ defmodule WorkersTest do
     end
 
     # The file that a restarted port program finds is the old one too.
-    type(iex, ~S[:os.cmd(~c"kill -9 #{:supervisorring_port.program().os_pid}")])
+    type(iex, "killed = :supervisorring_port.program().os_pid")
+    type(iex, ~S[:os.cmd(~c"kill -9 #{killed}")])
+    replaced = "match?(%{ready: true, os_pid: p} when p != killed, :supervisorring_port.program())"
+    type(iex, "Enum.any?(1..3000, fn _ -> Process.sleep(10) && #{replaced} end)")
     assert type(iex, show(":available")) == "51"
     assert run("! mix compile") =~ "only one source"
     File.rm!("c_src/bad.cpp")
+    # This reads what the new port program has logged.
+    type(iex, ":ok")
     refute recompile(iex) =~ "supervisorring:"
   end
 

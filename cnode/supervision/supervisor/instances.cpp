@@ -6,6 +6,7 @@
 #include "otp/term/failure_summary.h"
 #include "otp/term/reason_text.h"
 #include "supervision/supervisor/local_sup.h"
+#include "worker/server/server_layer.h"
 
 namespace supervisorring {
 
@@ -52,10 +53,6 @@ Callback callback_that_ran(Callback called, const Term& result) {
   if (!result.is_tagged("$supervisorring_ran", 2)) return called;
   if (result[1].is_atom("conflict")) return Callback::conflict;
   return result[1].is_atom("migrate") ? Callback::migrate : Callback::none;
-}
-
-bool is_normal_exit(const Term& reason) {
-  return reason.is_atom("normal") || reason.is_atom("shutdown") || reason.is_tagged("shutdown", 2);
 }
 
 // The old instance still has what the new one needs.
@@ -594,7 +591,7 @@ bool Instances::spare(ProcessContext& context, const Term& pid, const Term& repo
   const bool is_marked = reported.is_tagged("$not_final", 3);
   const Term& reason = is_marked ? reported[2] : reported;
   const bool is_transferred = transferred_.erase(pid) > 0;
-  const auto id = is_normal_exit(reason) ? sup_.local->id_of(pid) : std::nullopt;
+  const auto id = is_abnormal_stop(reason) ? std::nullopt : sup_.local->id_of(pid);
   const auto view = id ? sup_.local->find(*id) : std::nullopt;
   const bool runs = view && view->state == Supervisor::ChildState::running &&
                     !view->spec.is_on_demand() && !sup_.local->stopping();
@@ -625,7 +622,7 @@ bool Instances::exited(ProcessContext& context, const Term& pid, const Term& rea
   if (spare(context, pid, reason)) return true;
 
   const auto stopped = terminating_.extract(pid);
-  if (!stopped.empty() && !is_normal_exit(reason))
+  if (!stopped.empty() && is_abnormal_stop(reason))
     dropped_.report(context, *settings_.host, stopped.mapped(),
                     "it was stopped for a handoff, and did not terminate in order: " +
                         redacted_text(reason, 200));

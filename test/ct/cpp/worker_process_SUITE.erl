@@ -189,10 +189,7 @@ a_class_with_its_own_process_harms_no_other(Config) ->
     end).
 
 a_slow_load_delays_only_cpp(Config) ->
-    Gate = filename:join(ring_cluster:dir(), "gate"),
-    ok = file:write_file(Gate, <<>>),
-    true = os:putenv("DEADLY_WORKER_GATE", Gate),
-    Beam = try member(Config) after os:unsetenv("DEADLY_WORKER_GATE") end,
+    {Beam, Gate} = loading_member(Config),
     server_kit:supervise(Beam, [{name, in_erlang}, {on_demand, scripted_server}]),
     server_kit:supervise(Beam, [{name, twin}, {on_demand, failing_child}]),
 
@@ -209,10 +206,7 @@ a_slow_load_delays_only_cpp(Config) ->
     end).
 
 a_class_is_missed_after_a_slow_load(Config) ->
-    Gate = filename:join(ring_cluster:dir(), "gate"),
-    ok = file:write_file(Gate, <<>>),
-    true = os:putenv("DEADLY_WORKER_GATE", Gate),
-    Beam = try member(Config) after os:unsetenv("DEADLY_WORKER_GATE") end,
+    {Beam, Gate} = loading_member(Config),
     server_kit:supervise(Beam, [{name, misspelled}, {on_demand, deadlx}]),
     ok = file:delete(Gate),
 
@@ -254,6 +248,13 @@ member(Config) ->
     Beam = ring_cluster:start_dropin("a", #{workers => [proplists:get_value(workers, Config)]}),
     server_kit:supervise(Beam, [{name, pool}, {on_demand, deadly}]),
     Beam.
+
+%% Its library goes on loading until the file that this returns is deleted.
+loading_member(Config) ->
+    Gate = filename:join(ring_cluster:dir(), "gate"),
+    ok = file:write_file(Gate, <<>>),
+    true = os:putenv("DEADLY_WORKER_GATE", Gate),
+    try {member(Config), Gate} after os:unsetenv("DEADLY_WORKER_GATE") end.
 
 spec(Id, Class) -> #{id => Id, start => {Class, start_link, [Id]}}.
 

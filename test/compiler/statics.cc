@@ -79,7 +79,24 @@ struct OwnLocal : Actor<OwnLocal, OwnLocalState> {
 SR_HANDLERS(OwnLocal, get);
 }  // namespace
 
+// A program of 0.8 had to bring its own order and hash of a Pid.
+namespace supervisorring {
+bool operator<(const Pid& a, const Pid& b) { return a.term().pid_id() < b.term().pid_id(); }
+}  // namespace supervisorring
+template <>
+struct std::hash<Pid> {
+  std::size_t operator()(const Pid& pid) const { return pid.term().hash(); }
+};
+
+struct OwnRoom : Actor<OwnRoom> {
+  static std::size_t count(const std::set<Pid>& all) { return all.size(); }
+  static std::size_t sum(const std::unordered_map<Pid, int>& all) { return all.size(); }
+};
+SR_HANDLERS(OwnRoom, count, sum);
+SR_RENAME(&OwnRoom::count, "count?");
+
 SUPERVISORRING_WORKERS(registry) {
+  registry.add<OwnRoom>("room");
   registry.add<OwnLocal>("local");
   registry.add<OwnActor>("actor");
   registry.add<OwnCaller>("caller");

@@ -14,10 +14,10 @@
 // An object handles one request at a time, so it needs no locks. Other threads must not touch it.
 // guides/cpp/actors.md has more examples.
 //
-// **Handlers.** A handler is a public member function that SR_HANDLERS lists. `add` handles
-// {:add, 5}, whether it is a call, a cast or a plain message. A handler without parameters handles
-// the atom of its name. A request may leave out trailing parameters that are a std::optional or
-// SR_KEYWORDS. codec.h lists the types.
+// **Handlers.** A handler is a public member function that SR_HANDLERS lists, and may be static.
+// `add` handles {:add, 5}, whether it is a call, a cast or a plain message. A handler without
+// parameters handles the atom of its name, and SR_RENAME gives it another. A request may leave out
+// trailing parameters that are a std::optional or SR_KEYWORDS. codec.h lists the types.
 //
 // - The result is the reply to a call, and void is :ok.
 // - A handler that returns an Expected (expected.h) answers {:ok, value} or {:error, reason}.
@@ -229,6 +229,11 @@ class Actor : public ActorBase {
       warn_of_hook("activate is not called, since the class does not derive from Activated");
     if constexpr (requires { &Self::upgrade_row; } && !std::is_convertible_v<Self*, UpgradesRows*>)
       warn_of_hook("upgrade_row is not called, since UpgradesRows is no public base of the class");
+    using Variables =
+        boost::mp11::mp_eval_or<boost::mp11::mp_list<>, detail::PublicVariables, Self>;
+    boost::mp11::mp_for_each<Variables>([&](auto each) {
+      warn_of_hook(std::string(each.name) + " is no handler, since it is not a function");
+    });
     detail::for_each_doubtful_callback<Self>([this](const char* name, auto callback) {
       if (detail::overrider(*this, callback) ==
           detail::overrider(*std::make_unique<Actor>(), callback))
@@ -285,9 +290,12 @@ class Actor : public ActorBase {
     const bool is_tagged = message.is_tuple() && message.size() > 0;
     const Term& name = is_tagged ? message[0] : message;
     const auto arguments = is_tagged ? message.elements().subspan(1) : std::span<const Term>();
+    if (!name.is_atom()) return unknown(message);
+
+    const std::string_view wanted = detail::handler_for<Self>(name.atom_name());
     std::optional<Outcome> outcome;
     for_each_handler([&](auto handler) {
-      if (outcome || !name.is_atom(handler.name)) return;
+      if (outcome || wanted != handler.name) return;
       using Handler = detail::Signature<std::remove_const_t<decltype(handler.pointer)>>;
       note_handler(Handler::kIsConst && only_has_handlers(),
                    detail::kIsTask<typename Handler::Returns>);
@@ -309,7 +317,9 @@ class Actor : public ActorBase {
 
   static Error unknown(const Term& message) {
     std::string names;
-    for_each_handler([&](auto handler) { (names += names.empty() ? "" : ", ") += handler.name; });
+    for_each_handler([&](auto handler) {
+      (names += names.empty() ? "" : ", ") += detail::request_name<Self>(handler);
+    });
     Mismatch mismatch;
     mismatch.expected("one of the requests " + names, message);
     return {mismatch.text()};
@@ -339,7 +349,8 @@ class Actor : public ActorBase {
   decltype(auto) call_method(Method method, Arguments& arguments) {
     return std::apply(
         [&](auto&... each) -> decltype(auto) {
-          return (static_cast<Self&>(*this).*method)(std::move(each)...);
+          if constexpr (std::is_pointer_v<Method>) return method(std::move(each)...);
+          else return (static_cast<Self&>(*this).*method)(std::move(each)...);
         },
         arguments);
   }

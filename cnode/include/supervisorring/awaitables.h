@@ -103,6 +103,10 @@ Pending<R> call(const Term& to, std::string_view name, const Arguments&... argum
     actor.process().call(to, request, timeout, std::move(then));
   });
 }
+template <class R = Term, detail::Address To, class... Arguments>
+Pending<R> call(const To& to, std::string_view name, const Arguments&... arguments) {
+  return call<R>(to.term(), name, arguments...);
+}
 
 // As call(), for the child `id` of a supervisor, wherever it runs. It waits for a child that is
 // starting or moving, and also reaches a supervisor that this node does not run. With a ChildRef

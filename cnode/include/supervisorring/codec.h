@@ -21,6 +21,7 @@
 
 #include <array>
 #include <boost/mp11/algorithm.hpp>
+#include <compare>
 #include <concepts>
 #include <deque>
 #include <limits>
@@ -230,9 +231,20 @@ class Pid {
   Term term_;
 };
 
-// For GoogleTest, as in term.h.
+namespace detail {
 template <class T>
-requires std::same_as<T, Atom> || std::same_as<T, Binary> || std::same_as<T, Pid>
+concept TypedTerm = std::same_as<T, Atom> || std::same_as<T, Binary> || std::same_as<T, Pid>;
+}  // namespace detail
+
+// These three types can be the keys of any set or map. This order and their std::hash are
+// templates, so that those of your own take precedence.
+template <detail::TypedTerm T>
+std::strong_ordering operator<=>(const T& a, const T& b) {
+  return compare(a.term(), b.term()) <=> 0;
+}
+
+// For GoogleTest, as in term.h.
+template <detail::TypedTerm T>
 void PrintTo(const T& value, std::ostream* out) {  // NOLINT(readability-identifier-naming)
   *out << to_text(value.term());
 }
@@ -599,3 +611,8 @@ template <detail::AnyResult T>
 struct Codec<T> : detail::OkOrErrorCodec<T, boost::mp11::mp_first<T>, std::string, Error> {};
 
 }  // namespace supervisorring
+
+template <supervisorring::detail::TypedTerm T>
+struct std::hash<T> {
+  std::size_t operator()(const T& value) const { return value.term().hash(); }
+};

@@ -41,6 +41,9 @@
 // An Elixir struct; `module` is its name in Erlang, such as "Elixir.Job". In a request, a field
 // that is a std::optional may be absent, and other keys are ignored. In a state, any absent field
 // keeps its default, and other keys are saved again (stored_form.h).
+//
+// A reply or a message has only the listed keys, even if the request had more. Elixir then raises
+// KeyError for the others, so list every field of the defstruct. A Term holds one that you ignore.
 #define SR_STRUCT(Type, module, ...) \
   SR_DESCRIBED("SR_STRUCT", Type, ::supervisorring::detail::AsStruct{module}, __VA_ARGS__)
 
@@ -94,7 +97,8 @@
   static_assert(true)
 #define SR_TYPE_OF_FIELD(step, Type, field) decltype(Type::field)
 
-// Gives a field or an enumerator an atom that is no C++ name. An enumerator is written without `&`.
+// Gives a field, a handler or an enumerator an atom that is no C++ name. An enumerator is written
+// without `&`. A handler also keeps its C++ name, which is the one that typed calls from C++ send.
 //
 //     struct Order { bool is_paid = false; };
 //     SR_MAP(Order, is_paid);

@@ -28,6 +28,14 @@ namespace supervisorring {
 
 class ChildStrand;  // the program's side of a worker
 class RingProcess;  // that of a GenServerring
+class Atom;         // codec.h
+class Pid;
+
+namespace detail {
+// These do not convert to a Term, since that would make some overloads of the user's ambiguous.
+template <class T>
+concept Address = std::same_as<T, Pid> || std::same_as<T, Atom>;
+}  // namespace detail
 
 // What a request ended with. Not ok: `value` is the reason (noproc, timeout, noconnection, or the
 // exit reason of the other side).
@@ -221,6 +229,23 @@ class GenServer {
     void exit(const Term& pid, Term reason);  // an exit signal; also to the own pid
 
     void log(Severity severity, std::string text);
+
+    // The same for a Pid, or for the Atom of a registered name.
+    void send(const detail::Address auto& to, Term message) { send(to.term(), std::move(message)); }
+    void cast(const detail::Address auto& to, Term request) { cast(to.term(), std::move(request)); }
+    void call(const detail::Address auto& to, Term request, detail::AnyDuration timeout,
+              Continuation then) {
+      call(to.term(), std::move(request), timeout, std::move(then));
+    }
+    Timer send_after(detail::AnyDuration delay, const detail::Address auto& to, Term message) {
+      return send_after(delay, to.term(), std::move(message));
+    }
+    Term monitor(const detail::Address auto& target) { return monitor(target.term()); }
+    void link(const std::same_as<Pid> auto& pid) { link(pid.term()); }
+    void unlink(const std::same_as<Pid> auto& pid) { unlink(pid.term()); }
+    void exit(const std::same_as<Pid> auto& pid, Term reason) {
+      exit(pid.term(), std::move(reason));
+    }
 
    private:
     friend class GenServer;

@@ -40,6 +40,9 @@ template <class Class, class R, bool Noexcept, class... P>
 struct Signature<R (Class::*)(P...) const noexcept(Noexcept)> : Signature<R (Class::*)(P...)> {
   static constexpr bool kIsConst = true;
 };
+// A static function cannot change the state either.
+template <class R, bool Noexcept, class... P>
+struct Signature<R (*)(P...) noexcept(Noexcept)> : Signature<R (GenServer::*)(P...) const> {};
 
 template <class T>
 inline constexpr bool kIsTask = false;
@@ -53,9 +56,16 @@ struct Awaited<Task<R>> : std::type_identity<R> {};
 template <auto Handler>
 using ReplyOf = typename Awaited<typename Signature<decltype(Handler)>::Returns>::type;
 
+template <class Class, unsigned Kind>
+using ListedAs = boost::describe::describe_members<Class, boost::describe::mod_public | Kind>;
+template <class Class, unsigned Kind>
+using ListedWithStatic =
+    boost::mp11::mp_append<ListedAs<Class, Kind>,
+                           ListedAs<Class, Kind | boost::describe::mod_static>>;
 template <class Class>
-using PublicFunctions = boost::describe::describe_members<Class, boost::describe::mod_public |
-                                                                     boost::describe::mod_function>;
+using PublicFunctions = ListedWithStatic<Class, boost::describe::mod_function>;
+template <class Class>
+using PublicVariables = ListedWithStatic<Class, 0>;
 template <class Class>
 struct CheckedHandlers {
   static_assert(
@@ -65,6 +75,26 @@ struct CheckedHandlers {
 };
 template <class Class>
 using Handlers = typename CheckedHandlers<Class>::Type;
+
+// The type of a static or inherited function does not lead to the SR_RENAME beside the class.
+template <class Class, auto Handler>
+struct HandlerIn : Constant<Handler> {};
+
+template <class Class, class Handler>
+constexpr const char* request_name(Handler) {
+  return name_or(HandlerIn<Class, Handler::pointer>(), Handler::name);
+}
+
+// Returns the C++ name of the handler for a request. In 0.8, SR_RENAME had no effect on a handler.
+template <class Class>
+std::string_view handler_for(std::string_view request) {
+  std::string_view found = request;
+  boost::mp11::mp_for_each<Handlers<Class>>([&](auto each) {
+    constexpr std::string_view kName = request_name<Class>(decltype(each)());
+    if (kName != each.name && request == kName) found = each.name;
+  });
+  return found;
+}
 
 template <class Class>
 constexpr bool has_handler(std::string_view name) {

@@ -110,6 +110,56 @@ TEST_F(ActorTest, ABadRequestIsAnErrorForItsCallerAlone) {
   EXPECT_EQ(account.call(T("get")), integer(5));
 }
 
+struct Jobs : Actor<Jobs> {
+  static int twice(int n) noexcept { return 2 * n; }
+  static Task<int> later(int n) { co_return n; }
+  static int create() { return 1; }
+  int remove(int n) const { return -n; }
+};
+SR_HANDLERS(Jobs, twice, later, create, remove);
+SR_RENAME(&Jobs::create, "new");
+SR_RENAME(&Jobs::remove, "delete");
+
+// SR_HANDLERS ignored a static function, and SR_RENAME had no effect on a handler.
+TEST(AHandler, MayBeStaticOrRenamed) {
+  TestWorker<Jobs> jobs;
+  EXPECT_EQ(jobs.call(T("{twice, 21}")), integer(42));
+  EXPECT_EQ(jobs.call(T("{later, 3}")), integer(3));
+  EXPECT_EQ(jobs.call(T("new")), integer(1));
+  EXPECT_EQ(jobs.call(T("{delete, 5}")), integer(-5));
+  EXPECT_EQ(jobs.call(T("{remove, 5}")), integer(-5));
+  EXPECT_EQ(jobs.call(T("other")).value()[1][1].bytes(),
+            "expected one of the requests delete, twice, later, new, got other");
+}
+
+struct Guests {
+  std::set<Pid> present;
+  std::unordered_map<Pid, int> visits;
+};
+SR_STATE(Guests, 1, present, visits);
+
+struct Room : Actor<Room, Guests> {
+  std::size_t enter(const Pid& pid) {
+    state.present.insert(pid);
+    process().monitor(pid);
+    process().send(pid, integer(++state.visits[pid]));
+    return state.present.size();
+  }
+};
+SR_HANDLERS(Room, enter);
+
+TEST(APid, IsAKeyAndAnAddress) {
+  const Term ada = Term::pid(atom("a@b"), 1, 0, 7), bob = Term::pid(atom("a@b"), 1, 0, 8);
+  TestWorker<Room> room;
+  EXPECT_EQ(room.call(tuple(atom("enter"), ada)), integer(1));
+  EXPECT_EQ(room.call(tuple(atom("enter"), bob)), integer(2));
+  room.move();
+  EXPECT_EQ(room.call(tuple(atom("enter"), ada)), integer(2));
+  const auto last = room.sent().at(2);
+  EXPECT_EQ(last.to, ada);
+  EXPECT_EQ(last.message, integer(2));
+}
+
 TEST_F(ActorTest, ABadArgumentFailsTheStart) {
   EXPECT_EQ(TestWorker<Account>(atom("five")).ended(),
             T(R"({bad_argument, <<"argument 1: expected an integer, got five">>})"));

@@ -58,6 +58,14 @@ TEST(ActorHooks, PrivateOnesAreLoggedOnceAndRefuseAnOlderState) {
   EXPECT_TRUE(start<PrivateHooks>("#{cents => 1}").starts_with("{bad_state,"));
 }
 
+struct ListsAField : Actor<ListsAField> {
+  int cents() const { return 0; }
+  std::function<int()> euros;
+};
+SR_HANDLERS(ListsAField, cents, euros);
+
+TEST(ActorHooks, AListedFieldIsLoggedAsNoHandler) { EXPECT_EQ(start<ListsAField>(), "euros "); }
+
 // The using-declarations only keep the compilers from warning.
 class Mistyped final : public Actor<Mistyped, Price> {
  public:

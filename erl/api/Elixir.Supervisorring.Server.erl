@@ -63,8 +63,8 @@
 %% <li>A plain message and `terminate/2' have the server's last caller. So does a cast by pid, but
 %%   only on a node without connections.</li>
 %% </ul>
-%% A callback without a caller has the pid that `Supervisorring.whereis/2' returns there instead. So
-%% a test can allow that pid, for as long as the server stays active.
+%% A test can also allow the pid that `Supervisorring.whereis/2' returns, for as long as the server
+%% stays active. That pid ends the list if there is no caller, or in ExUnit with those libraries.
 -module('Elixir.Supervisorring.Server').
 
 -export([tell/3, tell/4, schedule/3, cancel/1, postpone/1, after_save/1, now/0]).

@@ -37,12 +37,21 @@ adopt(Callers) ->
     put('$callers', usable(Callers)),
     ok.
 
-%% A handler without a caller works for its server, so that a test can allow the pid that it knows.
-%% Other lists stay as they are, since tracers and tests go by the positions in them.
+%% A handler also works for its server, so that a test can allow the pid that it knows. Tracers and
+%% tests go by the positions in a list, so one that has a caller grows only where that is of use.
 -spec adopt([term()], Server :: pid()) -> ok.
 adopt(Callers, Server) ->
-    put('$callers', case usable(Callers) of [] -> [Server]; Usable -> Usable end),
+    Usable = usable(Callers),
+    put('$callers', case Usable =:= [] orelse may_have_allowances() of
+                        true -> Usable ++ ([Server] -- Usable);
+                        false -> Usable
+                    end),
     ok.
+
+may_have_allowances() ->
+    module_loaded('Elixir.ExUnit') andalso
+        lists:any(fun erlang:module_loaded/1,
+                  ['Elixir.NimbleOwnership', 'Elixir.Mox', 'Elixir.DBConnection.Ownership']).
 
 %% Some libraries pass these to process_info/2, which takes only local processes.
 usable(Callers) -> [Pid || Pid <- Callers, is_pid(Pid), node(Pid) =:= node(), Pid =/= self()].

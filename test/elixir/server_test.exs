@@ -214,6 +214,15 @@ defmodule ServerTest do
     assert test in GenServer.call(alone, {:run, fn -> Process.get(:at_init) end})
   end
 
+  # To allow the server's pid had no effect on a request that came from outside the test.
+  test "$callers ends with the server once a library of mocks is loaded", %{server: server} do
+    supervise(server)
+    [{mox, _}] = Code.compile_string("defmodule Mox, do: nil")
+    on_exit(fn -> :code.delete(mox) and :code.purge(mox) end)
+
+    assert call(server, {:run, &callers/0}) == [self(), Supervisorring.whereis(server, 1)]
+  end
+
   # A saved message ran for its target's last caller, and so with another test's mocks.
   test "a server's own work runs for its caller", %{server: server} do
     define(server, """

@@ -149,7 +149,7 @@ CTEST = MAKEFLAGS= test/with-verdict ctest --test-dir $(BUILD) -C System \
 
 # This also brings the list of tests up to date.
 prepare-tests: setup erl configure-tests
-	@cmake --build $(BUILD) -j $(JOBS) --target ringnode
+	@cmake --build $(BUILD) -j $(JOBS) --target ringnode chaos_client
 
 # Most unit tests, a suite or more for each part, ExUnit, and some seeds of the simulator and chaos.
 test: prepare-tests ## run the main tests, with fixed seeds

@@ -5,8 +5,7 @@
 # A checkout that BUILT names is tested as it is.
 chaos chaos-crashes chaos-kills deploys test-chaos test-deploys test-upgrade: $(if $(BUILT),,erl)
 
-chaos: $(if $(filter lasting,$(CLASS)),chaos-client)
-test-chaos: chaos-client
+chaos test-chaos test-deploys: chaos-client
 chaos-client: configure-tests
 	@cmake --build $(BUILD) -j $(JOBS) --target chaos_client
 

@@ -128,8 +128,8 @@ case ${1:-} in
     require_store chaos
     CHAOS_CLIENT=$(realpath -m "${BUILD:-$root/_build/release}/test/chaos_client")
     export CHAOS_CLIENT
-    if [ "${CLASS:-}" = lasting ] && [ ! -x "$CHAOS_CLIENT" ]; then
-      echo "The class lasting needs a C++ client: run 'make chaos-client'." >&2
+    if [ ! -x "$CHAOS_CLIENT" ]; then
+      echo "This class needs a C++ client: run 'make chaos-client'." >&2
       exit 2
     fi
     require_tun

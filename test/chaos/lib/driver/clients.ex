@@ -1,9 +1,9 @@
 defmodule Chaos.Clients do
   @moduledoc """
   An Elixir client and a C++ client for the class `lasting`. They reach all members, and begin with
-  one that the fault is going to hit.
+  one that the fault is going to hit. The general class has `Chaos.ClientLoad` instead.
   """
-  alias Chaos.{Await, Cluster, Member, Pulses}
+  alias Chaos.{Await, Cluster, Member, Pulses, Round}
 
   @beam :s
 
@@ -18,14 +18,33 @@ defmodule Chaos.Clients do
     settings = [program: false, members: names]
     Cluster.start(Map.merge(plan, %{settings: settings, client: true}), @beam, plan.build, [])
 
-    program = {:spawn_executable, System.fetch_env!("CHAOS_CLIENT")}
-    options = [:binary, :exit_status, line: 8192, args: Enum.map(names, &to_string/1)]
-    Process.put(__MODULE__, Port.open(program, options))
-
+    Process.put(__MODULE__, open_cpp(names))
     expect_replies(plan.members, 15_000)
   end
 
+  def start(%{test: :chaos} = plan) when not is_map_key(plan, :class) do
+    everyone = plan.members ++ Enum.flat_map(plan.rounds, &Round.newcomers/1)
+    Chaos.ClientLoad.start(plan, Enum.uniq(everyone))
+  end
+
   def start(_plan), do: :ok
+
+  @spec open_cpp([node()]) :: port()
+  def open_cpp(members) do
+    options = [:binary, :exit_status, packet: 4, args: Enum.map(members, &to_string/1)]
+    Port.open({:spawn_executable, System.fetch_env!("CHAOS_CLIENT")}, options)
+  end
+
+  @doc "Sends a command of `client.cpp`, and returns its result."
+  @spec ask_cpp(port(), tuple()) :: term()
+  def ask_cpp(port, command) do
+    Port.command(port, :erlang.term_to_binary(command))
+
+    receive do
+      {^port, {:data, result}} -> :erlang.binary_to_term(result)
+      {^port, {:exit_status, status}} -> raise "the C++ client exited with #{status}"
+    end
+  end
 
   @doc "Expects that both reach the pulse of each member, by default at the first attempt."
   @spec expect_replies([atom()], non_neg_integer()) :: term()
@@ -36,13 +55,5 @@ defmodule Chaos.Clients do
     end
   end
 
-  defp call_from_cpp(id) do
-    port = Process.get(__MODULE__)
-    Port.command(port, "#{id}\n")
-
-    receive do
-      {^port, {:data, {:eol, "ok"}}} -> :ok
-      {^port, other} -> other
-    end
-  end
+  defp call_from_cpp(id), do: ask_cpp(Process.get(__MODULE__), {:call, :"Elixir.Pulses", id, :save})
 end

@@ -49,6 +49,14 @@ defmodule Chaos.Cluster do
     with {_output, 0} <- System.cmd(program, arguments, stderr_to_stdout: true), do: :ok
   end
 
+  def code_paths(build) do
+    [
+      "#{build.checkout}/_build/default/lib/supervisorring/ebin",
+      "#{:code.lib_dir(:elixir)}/ebin",
+      Path.dirname(:code.which(__MODULE__))
+    ]
+  end
+
   defp beam(plan, member, build, join) do
     settings =
       if plan.connected,
@@ -58,17 +66,11 @@ defmodule Chaos.Cluster do
     File.write!("data/#{member}.boot", :erlang.term_to_binary({plan, plan[:settings] || settings}))
     File.touch!("dns/#{Member.node_name(member)}")
 
-    paths = [
-      "#{build.checkout}/_build/default/lib/supervisorring/ebin",
-      "#{:code.lib_dir(:elixir)}/ebin",
-      Path.dirname(:code.which(__MODULE__))
-    ]
-
     # By default OTP's global answers a cut by also disconnecting the members of one side.
     kernel = if plan.otp_defaults, do: "", else: "-kernel prevent_overlapping_partitions false"
 
     ~w(erl -noinput -name #{Member.node_name(member)} -start_epmd false +S 2 +SDio 2
-       #{kernel} -s Elixir.Chaos.App boot -pz) ++ paths
+       #{kernel} -s Elixir.Chaos.App boot -pz) ++ code_paths(build)
   end
 
   defp c_node(plan, member, build, join) do

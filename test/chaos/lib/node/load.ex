@@ -129,7 +129,7 @@ defmodule Chaos.Load do
     Operation.expected?(name, result)
   end
 
-  defp unique do
+  def unique do
     String.to_integer(System.pid()) * 1_000_000 + System.unique_integer([:positive, :monotonic])
   end
 end

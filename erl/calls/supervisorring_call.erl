@@ -14,7 +14,8 @@
 %% outage.
 -module(supervisorring_call).
 
--export([call/4, cast/3, cast_async/3, send/2, place/2, place_of/1, may_repeat/2, relay/1]).
+-export([call/4, cast/3, cast_async/3, pass_on/2, send/2]).
+-export([place/2, place_of/1, may_repeat/2, relay/1]).
 
 %% A restart takes about as long as one attempt, and less than the shortest sleep. So the pauses
 %% between attempts are 0, 1, 3, 7 and so on.
@@ -62,8 +63,12 @@ call(Sup, Id, Request, Timeout) ->
     end.
 
 %% Returns the time that is left.
-after_own_casts(#request{sup = Sup, id = Id} = Call, Timeout) ->
-    case supervisorring_cast_queue:await({Sup, Id}, Timeout) of
+after_own_casts(#request{sup = Sup, id = Id, until = Until} = Call, Timeout) ->
+    Waited = case supervisorring_cast_queue:await({Sup, Id}, Timeout) of
+                 none -> supervisorring_held_casts:await({Sup, Id}, Until);
+                 ForCourier -> ForCourier
+             end,
+    case Waited of
         none -> Timeout;
         done -> left(Call);
         timeout -> exit({timeout, {supervisorring, call, []}})
@@ -142,27 +147,40 @@ is_behind_own_casts(Name) ->
 hold_cast(Sup, Id, Request) ->
     Until = until(?CAST_TIMEOUT_MS),
     Deliver = fun(Held) -> cast_late(Sup, Id, Held, Until) end,
+    supervisorring_held_casts:hand_over({Sup, Id}),
     supervisorring_cast_queue:hold({Sup, Id}, Request, Deliver).
 
 -spec cast_async(supervisorring:sup(), supervisorring:id(), Request :: term()) -> ok.
 cast_async(Sup, Id, Request) ->
     Deliver = fun(Next) -> cast_late(Sup, Id, Next, until(?CAST_TIMEOUT_MS)) end,
+    supervisorring_held_casts:hand_over({Sup, Id}),
     supervisorring_cast_queue:cast({Sup, Id}, Request, Deliver).
 
+%% Passes on the casts that a gate has held, and returns when they have all left this node. Their
+%% callers wait for this process, so it must not wait for a gate as they do.
+-spec pass_on(supervisorring:child_name(), Requests :: [term()]) -> ok.
+pass_on({Sup, Id} = Name, Requests) ->
+    [begin cast(Sup, Id, Request), supervisorring_held_casts:forget(Name) end
+     || Request <- Requests],
+    _ = supervisorring_cast_queue:await(Name, infinity),
+    ok.
+
 cast_now(Sup, Id, Request) ->
-    case supervisorring_places:enter({Sup, Id}) of
+    IsInTurn = not supervisorring_held_casts:is_noted({Sup, Id}),
+    case IsInTurn andalso supervisorring_places:enter({Sup, Id}) of
         Pid when node(Pid) =:= node() ->
             gen_server:cast(Pid, supervisorring_meta:cast_for(Sup, Pid, Request)),
             supervisorring_places:leave({Sup, Id});
         Elsewhere ->
-            Elsewhere =:= undefined orelse supervisorring_places:leave({Sup, Id}),
+            is_pid(Elsewhere) andalso supervisorring_places:leave({Sup, Id}),
             cast_by_gate(Sup, Id, Request)
     end.
 
 %% Sends with a ticket, so that a handoff that begins later finds the message in the mailbox.
 -spec send(supervisorring:child_name(), Message :: term()) -> pid().
 send(Name, Message) ->
-    IsInTurn = supervisorring_cast_queue:await(Name, 0) =/= timeout,
+    IsInTurn = supervisorring_cast_queue:await(Name, 0) =/= timeout andalso
+        not (supervisorring_held_casts:is_noted(Name) andalso is_cast(Message)),
     case IsInTurn andalso supervisorring_places:enter(Name) of
         Pid when is_pid(Pid) ->
             Pid ! Message,
@@ -171,6 +189,9 @@ send(Name, Message) ->
         _ ->
             send_uncached(Name, Message)
     end.
+
+is_cast({'$gen_cast', _}) -> true;
+is_cast(_Message) -> false.
 
 send_uncached({Sup, Id} = Name, Message) ->
     Found = case {Message, supervisorring_member:runs(Sup)} of
@@ -201,11 +222,13 @@ cast_by_gate(Sup, Id, Request) ->
             hold_cast(Sup, Id, Request)
     end.
 
-%% It waits for the child as a call does, and leaves the cast with no gate. A gate would pass it on
-%% too late if the child starts on another member, after the requests that follow it.
+%% It waits for the child as a call does. The caller's next requests wait only for the courier, so
+%% no gate may hold the cast when this returns.
 cast_late(Sup, Id, Request, Until) ->
     try
-        deliver_cast(#request{sup = Sup, id = Id, what = {late, Request}, until = Until})
+        deliver_cast(#request{sup = Sup, id = Id, what = {late, Request}, until = Until}),
+        _ = supervisorring_held_casts:await({Sup, Id}, Until),
+        ok
     catch
         _:TooLate ->
             supervisorring_outcomes:failed(Sup, Id, TooLate),
@@ -215,7 +238,7 @@ cast_late(Sup, Id, Request, Until) ->
 %% Exits unless the cast has been delivered, or is dropped for good.
 deliver_cast(#request{sup = Sup, id = Id} = Cast) ->
     try
-        supervisorring_last_calls:searching(fun() -> cast_to_known(Cast) end)
+        supervisorring_last_calls:searching(fun() -> cast_in_turn(Cast) end)
     catch
         exit:{too_many_waiting_calls, _} = Exit ->
             supervisorring_outcomes:failed(Sup, Id, Exit),
@@ -225,6 +248,13 @@ deliver_cast(#request{sup = Sup, id = Id} = Cast) ->
             ok;
         exit:{{not_started, Reason}, _} ->
             supervisorring_casts:undelivered({Sup, Id}, Reason)
+    end.
+
+cast_in_turn(#request{sup = Sup, id = Id, until = Until} = Cast) ->
+    case supervisorring_held_casts:holder({Sup, Id}, Until) of
+        none -> cast_to_known(Cast);
+        {gate, Node} -> cast_at_gate(Node, Cast, fun cast_in_turn/1);
+        timeout -> exit(not_now)
     end.
 
 %% The gate beside a cached instance says so if the child is elsewhere by now.
@@ -436,9 +466,17 @@ cast_at_gate(Node, #request{sup = Sup, id = Id, what = {_, Message}} = Request, 
     Gate = {supervisorring_gate, Node},
     Cast = supervisorring_meta:gate_request({Sup, Id}, Message),
     try is_connected(Node, Request) andalso gen_server:call(Gate, Cast, left(Request)) of
-        ok -> supervisorring_liveness:replied(Node);
+        ok ->
+            supervisorring_liveness:replied(Node),
+            supervisorring_held_casts:taken_by({Sup, Id}, Node);
         false -> again(Request);
-        Other -> sent_on(Other, Request)
+        full -> sent_on(full, Request);
+        Refusal ->
+            %% The gate may have just begun to pass on the caller's earlier casts.
+            case supervisorring_held_casts:is_noted({Sup, Id}) of
+                true -> cast_in_turn(pause(Request));
+                false -> sent_on(Refusal, Request)
+            end
     catch
         exit:{noproc, {gen_server, call, [Gate | _]}} -> WithoutGate(Request);
         %% It may have arrived.
@@ -502,7 +540,7 @@ wait_at_owner(Owner, Message, #request{sup = Sup, id = Id} = Request) ->
         true when Expected =/= no ->
             try gen_server:call({supervisorring_gate, Owner}, {cast, {Sup, Id}, Message, wait},
                                 left(Request)) of
-                ok -> ok;
+                ok -> supervisorring_held_casts:waits_at({Sup, Id}, Owner);
                 Other -> sent_on(Other, Request)
             catch
                 exit:{noproc, _} -> exit(not_now);

@@ -17,7 +17,7 @@
 -export([ensured/2, note_ensured/3]).
 -export([start_link/0, find/2, learn/2, pid/1, enter/1, leave/1, callers/1, forget/1,
          members_gone/1, changed/2, forget_member/1, has_ticket/1, borrower/0, watch/3,
-         knows_gate/1]).
+         knows_gate/1, is_at/2]).
 -export([watch_exit/3]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
@@ -108,6 +108,15 @@ pid(Key) ->
         Pid -> Pid
     catch
         error:badarg -> undefined
+    end.
+
+%% Tells whether the child is known on that member. If not, this waits for the process here, which
+%% may not have read yet that the child has been lent.
+-spec is_at(key(), node()) -> boolean().
+is_at(Key, Node) ->
+    IsKnown = fun() -> Pid = pid(Key), is_pid(Pid) andalso node(Pid) =:= Node end,
+    try IsKnown() orelse (gen_server:call(?MODULE, sync, ?FIND_MS) =:= ok andalso IsKnown())
+    catch exit:_ -> false
     end.
 
 %% Returns the child's process if note_ensured/3 has been called with it and this spec.
@@ -254,6 +263,8 @@ init([]) ->
           {reply, [pid()] | ok, #state{}} | {noreply, #state{}}.
 handle_call(callers, _From, State) ->
     {reply, [Caller || {Caller, _, _} <- ets:tab2list(?TICKETS)], State};
+handle_call(sync, _From, State) ->
+    {reply, ok, State};
 handle_call({forget, _Key} = Forget, _From, Before) ->
     {noreply, State} = handle_cast(Forget, Before),
     {reply, ok, State};

@@ -12,8 +12,9 @@
 %%   passivate  pauses, has the instance end itself, and activates the child for what was held
 %%   passivate_paused  terminates a paused instance without a successor, unless something waits
 %%
-%% Casts to a child that does not run wait at its owner until it does. A cast that has been answered
-%% is in the child's mailbox or held by one gate, so the order of one caller's casts is kept.
+%% Casts to a child that does not run wait at its owner until it does, and are passed on if the
+%% owner changes. A cast that has been answered is in the child's mailbox or held by one gate, and
+%% its caller stays behind it (supervisorring_held_casts).
 %%
 %% The gate never waits for another node, so all its signals go through supervisorring_remote.
 -module(supervisorring_gate).
@@ -34,6 +35,7 @@
                 open = #{} :: #{supervisorring_tickets:ticket() => []},
                 draining = none :: none | {Command :: term(), verb(), Timer :: reference()},
                 was_reachable = false :: boolean(),
+                is_handoff = true :: boolean(),
                 guard = none :: none | pid()}).
 %% `telling' has the processes that pass on casts to children that are elsewhere.
 -record(gate, {paused = #{} :: #{key() => #pause{}},
@@ -42,7 +44,7 @@
                    :: supervisorring_tickets:watched(),
                activating = #{} :: #{supervisorring_tickets:ticket() =>
                                          {key(), gen_server:from(), Monitor :: reference()}},
-               telling = #{} :: #{Monitor :: reference() => []},
+               telling = #{} :: #{key() => pid()},
                crowded_until = supervisorring_deadline:from_timeout(0)
                    :: supervisorring_deadline:t()}).
 
@@ -133,10 +135,13 @@ handle_call({try_enter, Key, Ticket}, {Caller, _}, State) ->
         {go, _Pid} -> supervisorring_tickets:add(Ticket, Caller, Key), {reply, true, State};
         _ -> {reply, false, State}
     end;
-handle_call({cast, Key, Request, Where}, From, Before) ->
+handle_call({cast, Key, Request, Where}, {Caller, _} = From, Before) ->
     Cast = supervisorring_meta:from_gate_request(Key, Request, Where),
-    {Answer, State} = cast(way_of_cast(Key, Before), Key, Cast, Where, Before),
+    {Answer, State} = cast(way_for(node(Caller), Key, Before), Key, Cast, Where, Before),
     supervisorring_remote:reply(From, Answer),
+    {noreply, State};
+handle_call({way, Key, _Borrower}, From, State) when is_map_key(Key, State#gate.telling) ->
+    supervisorring_remote:reply(From, again),
     {noreply, State};
 handle_call({way, Key, Borrower}, From, State) ->
     Way = way(Key, State),
@@ -182,6 +187,8 @@ handle_cast(_Unknown, State) -> {noreply, State}.
 
 -spec handle_info(term(), #gate{}) -> {noreply, #gate{}}.
 handle_info({'DOWN', Monitor, process, _, _}, State) -> {noreply, caller_gone(Monitor, State)};
+handle_info({{told, Key}, _, process, _, _}, #gate{telling = Telling} = State) ->
+    {noreply, State#gate{telling = maps:remove(Key, Telling)}};
 handle_info({{activate, _, _} = Ticket, Answer}, State) ->
     {noreply, activated(Ticket, Answer, State)};
 handle_info({{activate, _, _} = Ticket, _, process, _Sup, _}, State) ->
@@ -267,7 +274,8 @@ execute(Verb, Key, Command, #gate{watched = Before} = State)
     Timer = erlang:start_timer(Ms, self(), {draining, Key}),
     _ = [erlang:send_after(grace(Verb, State), self(), {overdue, Key, Timer}) || Open =/= []],
     Pause = #pause{pid = Pid, open = maps:from_keys(Open, []), draining = {Command, Verb, Timer},
-                   was_reachable = way(Key, State) =:= {go, Pid}},
+                   was_reachable = way(Key, State) =:= {go, Pid},
+                   is_handoff = element(1, Verb) =:= pause},
     check_drained(Key, Pause, State#gate{watched = Watched});
 execute({transfer, Call, Pid, Ms}, Key, Command, #gate{paused = Paused} = State) ->
     Pause = guarded(Key, maps:get(Key, Paused, #pause{pid = Pid})),
@@ -394,6 +402,19 @@ way(Key, #gate{paused = Paused, waiting = Waiting}) ->
             case supervisorring_tickets:running(Key) of undefined -> none; Pid -> {go, Pid} end
     end.
 
+%% A C++ client, which is a hidden node, does not stay behind its held casts. So these are held only
+%% in a handoff, which delivers them before the child takes other requests. Otherwise it retries.
+way_for(Node, Key, #gate{paused = Paused} = State) ->
+    case {way_of_cast(Key, State), Paused} of
+        {hold, #{Key := #pause{is_handoff = true}}} -> hold;
+        {hold, _} ->
+            case lists:member(Node, nodes(hidden) -- supervisorring_ring:up()) of
+                true -> none;
+                false -> hold
+            end;
+        {Way, _} -> Way
+    end.
+
 %% While a pause drains, a node that has borrowed the child may still call it directly. Such a call
 %% would overtake a cast of the same caller that was held.
 way_of_cast(Key, #gate{paused = Paused} = State) ->
@@ -452,8 +473,6 @@ left(Key, Ticket, #gate{paused = Paused, watched = Watched, waiting = Waiting} =
             end
     end.
 
-caller_gone(Monitor, #gate{telling = Telling} = State) when is_map_key(Monitor, Telling) ->
-    State#gate{telling = maps:remove(Monitor, Telling)};
 caller_gone(Monitor, #gate{watched = Watched, waiting = Waiting} = State) ->
     case supervisorring_tickets:caller_gone(Monitor, Watched) of
         {Key, Ticket} -> left(Key, Ticket, State);
@@ -479,12 +498,12 @@ sweep_casts({Sup, Id} = Key, #gate{waiting = Waiting, telling = Telling} = State
         spawn(fun() ->
             try supervisorring_on_demand:activate(Sup, Id, ?SWEEP_MS) catch _:_NextSweep -> ok end
         end),
-    case AreWaiting andalso is_elsewhere(Sup, Id) of
+    case AreWaiting andalso not is_map_key(Key, Telling) andalso is_elsewhere(Sup, Id) of
         true ->
             {Casts, [], Rest} = supervisorring_waiting:take(Key, InTime),
-            SendOn = fun() -> [supervisorring_call:cast(Sup, Id, Request) || Request <- Casts] end,
-            {_, Monitor} = spawn_monitor(SendOn),
-            set_waiting(Key, Rest, State#gate{telling = Telling#{Monitor => []}});
+            Options = [{monitor, [{tag, {told, Key}}]}],
+            {Pid, _} = spawn_opt(supervisorring_call, pass_on, [Key, Casts], Options),
+            set_waiting(Key, Rest, State#gate{telling = Telling#{Key => Pid}});
         false -> set_waiting(Key, InTime, State)
     end.
 

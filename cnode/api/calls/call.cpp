@@ -98,17 +98,6 @@ class ChildCall final : public RetriedCall {
     return std::min(left(context), std::max(kLongestPause, elapsed(context) / 2));
   }
 
-  // An owner that cannot be reached may be on its way out of the ring.
-  static bool is_on_its_way(const CallResult& explained) {
-    const Term& value = explained.value;
-    if (!explained.ok)
-      return value.is_tagged("erpc", 2) &&
-             (value[1].is_atom("timeout") || value[1].is_atom("noconnection"));
-    if (!value.is_map()) return false;
-    return !value.at("doing").bytes().empty() ||
-           !(value.at("here").is_atom("none") || value.at("here").is_atom("terminated"));
-  }
-
   // An owner without a quorum runs no child, and its list may be out of date.
   void conclude_if_serving(ProcessContext& context, const CallResult& explained) {
     const Term owner = explained.value.is_map() ? explained.value.at("node") : context.node_name();

@@ -232,7 +232,22 @@ class RemoteCast final : public AtHost {
         [this](ProcessContext& own, const CallResult& answer) {
           if (!answer.ok) try_other_host(own);
           else if (answer.value.is_pid()) deliver(own, answer.value);
-          else conclude_if_serving(own);
+          else ask_owner(own);
+        });
+  }
+
+  // Only its owner knows whether the child is about to start.
+  void ask_owner(ProcessContext& context) {
+    const auto explained = [this](ProcessContext& own, const CallResult& answer) {
+      if (!is_on_its_way(answer)) return conclude_if_serving(own);
+      last_sign_ = elapsed(own);
+      again(own);
+    };
+    ask(context, "find", {supervisor(), id()}, patience(context),
+        [=, this](ProcessContext& own, const CallResult& owner) {
+          if (!owner.ok || !owner.value.is_atom()) return explained(own, owner);
+          own.erpc(owner.value, atom("supervisorring"), atom("explain"), {supervisor(), id()},
+                   patience(own), explained);
         });
   }
 
@@ -240,8 +255,8 @@ class RemoteCast final : public AtHost {
   void conclude_if_serving(ProcessContext& context) {
     ask(context, "is_serving", {}, patience(context),
         [this](ProcessContext& own, const CallResult& serves) {
-          if (serves.value.is_atom("false")) last_outage_ = elapsed(own);
-          if (elapsed(own) - last_outage_ > kHostPatience) fail(own, atom("noproc"));
+          if (serves.value.is_atom("false")) last_sign_ = elapsed(own);
+          if (elapsed(own) - last_sign_ > kHostPatience) fail(own, atom("noproc"));
           else try_other_host(own);
         });
   }
@@ -275,7 +290,7 @@ class RemoteCast final : public AtHost {
   }
 
   bool is_cached_ = false;
-  Duration last_outage_{};  // as elapsed() counts
+  Duration last_sign_{};  // when there was last a reason to expect the child, as elapsed() counts
 };
 
 // The host takes the steps, since this node may end between them.

@@ -12,6 +12,18 @@
 
 namespace supervisorring {
 
+// Tells from the owner's answer to explain/2 whether a child that does not run is going to.
+// An owner that cannot be reached may be on its way out of the ring.
+inline bool is_on_its_way(const CallResult& explained) {
+  const Term& value = explained.value;
+  if (!explained.ok)
+    return value.is_tagged("erpc", 2) &&
+           (value[1].is_atom("timeout") || value[1].is_atom("noconnection"));
+  if (!value.is_map()) return false;
+  return !value.at("doing").bytes().empty() ||
+         !(value.at("here").is_atom("none") || value.at("here").is_atom("terminated"));
+}
+
 class RetriedCall : public Process {
  public:
   void started(ProcessContext& context) override {

@@ -15,11 +15,22 @@ defmodule Chaos.OrderTest do
     assert judge_casts([pause: [:c]], [{2, @second}, {1, @first}]) == []
   end
 
-  test "a cast that waits keeps its order, unless a fault may have changed the owner" do
+  test "a cast that waits keeps its order, unless its member may have been given up" do
     swapped = [{2, @first}, {1, @first}]
     assert judge_casts([crash: [:c]], swapped, [:one, :one], :cast) == [:order]
     assert judge_casts([drain: [:a]], swapped, [:one, :one], :cast) == [:order]
+    assert judge_casts([kill: [:b]], swapped, [:one, :one], :cast) == [:order]
     assert judge_casts([pause: [:a]], swapped, [:one, :one], :cast) == []
+  end
+
+  test "a client's casts keep their order too, unless the first has failed" do
+    cast = &record(:client_request, 110 + &1, nil, name: :cast, value: &1, began: 110, caller: 1)
+    [first, second] = for value <- [1, 2], do: Map.put(cast.(value), :member, :cpp_client)
+    runs = [record(:apply, 160, @first, value: 2), record(:apply, 161, @first, value: 1)]
+    judge = &violated(:quorum, :server_none, [drain: [:a]], [&1, second, runs])
+
+    assert judge.(first) == [:order]
+    assert judge.(Map.put(first, :failure, :timeout)) == []
   end
 
   test "the casts of different callers have no order" do

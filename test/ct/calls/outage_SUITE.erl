@@ -13,7 +13,8 @@
 
 suite() -> [{timetrap, {seconds, 90}}].
 
-all() -> [a_beam_waits_for_the_quorum, a_c_node_waits_for_the_quorum].
+all() ->
+    [a_beam_waits_for_the_quorum, a_cpp_client_casts_in_an_outage, a_c_node_waits_for_the_quorum].
 
 a_beam_waits_for_the_quorum(_Config) ->
     [#{node := Node} = First | Others] =
@@ -24,6 +25,20 @@ a_beam_waits_for_the_quorum(_Config) ->
 
     ring_cluster:kill_together(Others),
     in(Client, fun() -> expect_timeouts([node(), Node], Node, listed, Id) end).
+
+a_cpp_client_casts_in_an_outage(_Config) ->
+    [#{node := Node} = First | Others] =
+        shortcut_kit:ring(["a", "b", "c"], #{partitions => quorum}),
+    {Id, _} = in(First, fun() -> shortcut_kit:start_at(Node) end),
+    Cast = fun(To) ->
+        in(First, fun() -> cpp_client:ask(cpp_client:open([Node]), {cast, listed, To, hello}) end)
+    end,
+    ?assertEqual({ok, {exit, noproc}}, {Cast(Id), Cast(nobody)}),
+
+    ring_cluster:kill_together(Others),
+    eventually(fun() -> in(First, fun() -> supervisorring:whereis(listed, Id) end) end, undefined,
+               ?MS),
+    ?assertEqual({exit, timeout}, Cast(Id)).
 
 a_c_node_waits_for_the_quorum(_Config) ->
     Node = node_name("x"),

@@ -4,6 +4,7 @@ defmodule Chaos.Check.Order do
   they are casts that do not wait. The values of one caller grow.
   """
   import Chaos.History
+  alias Chaos.Round
 
   @spec check(struct()) :: [map()]
   def check(history) do
@@ -21,9 +22,8 @@ defmodule Chaos.Check.Order do
   end
 
   defp by_caller(history) do
-    history
-    |> own(:operation)
-    |> Enum.filter(&(&1[:caller] != nil and &1.value != nil))
+    (own(history, :operation) ++ own(history, :client_request))
+    |> Enum.filter(&(&1[:caller] != nil and &1.value != nil and &1[:failure] == nil))
     |> Enum.group_by(&{&1.member, &1.caller})
     |> Map.values()
   end
@@ -31,16 +31,16 @@ defmodule Chaos.Check.Order do
   # Amid a fault, a fenced instance may still handle its mailbox after its successor has started.
   defp must_be_ordered?(history, request, run, next_run) do
     healthy? = healthy?(history, history.child, request.began, run.at)
-    may_not_run? = history.child.on_demand or not healthy?
+    rounds = rounds(history, request.began, run.at)
 
-    (run.instance == next_run.instance or healthy?) and
-      not (request.name == :cast and may_not_run? and owner_may_change?(history, request, run))
+    healthy? or
+      (run.instance == next_run.instance and not Enum.any?(rounds, &excuses?(&1, request)))
   end
 
-  # A cast that waits is left with the owner of a child that does not run. If the owner then
-  # changes, it is passed on late, as the reference says.
-  defp owner_may_change?(history, request, run) do
-    events = Enum.flat_map(rounds(history, request.began, run.at), & &1.events)
-    Enum.any?(events, &(&1.type != :crash))
-  end
+  # The reference names both cases. A member that was given up may come back with casts that it has
+  # held, and a C++ client does not wait for those that a failed handoff leaves behind.
+  defp excuses?(round, %{name: :cast, member: caller}),
+    do: Round.split?(round) or (caller == :cpp_client and Round.types(round) != [:crash])
+
+  defp excuses?(_round, _request), do: false
 end

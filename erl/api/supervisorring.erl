@@ -73,7 +73,7 @@
 -type why_excluded() :: joining | leaving | drained | cordoned | members | no_supervisor
                       | not_started | other_store | kind_unknown.
 %% Why a member that is up owns none of the children. `members': it is none of the supervisor's.
-%% `no_supervisor': a C node that was not given the supervisor, or has no class for a child of it.
+%% `no_supervisor': a C node that was not given the supervisor, or a member without its code.
 %% `not_started': it is to run the supervisor, and does not. `joining': the members have yet to
 %% agree on its share.
 

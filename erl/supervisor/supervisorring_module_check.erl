@@ -1,5 +1,5 @@
 %% Keeps a node from being ready if it starts a supervisor without the code for its children, so
-%% that a rolling deploy of an incomplete release halts.
+%% that a rolling deploy of an incomplete release halts. The other members keep its share.
 %%
 %% That concerns the `on_demand' module, and the module of any child that runs on another member by
 %% then. A kind of child that comes later does not count, since a deploy may be adding it. The start
@@ -8,13 +8,13 @@
 
 -export([start/2]).
 
-%% The node may be ready for this long before its dynamic children have been checked.
+%% A node that joins is not ready before it has made the check.
 -define(FIRST_PAUSE_MS, 10).
--define(LONGEST_PAUSE_MS, 250).
+-define(LONGEST_PAUSE_MS, 100).
 -define(RECHECK_MS, 1000).
 -define(LOAD_PAUSE_MS, 50).
 
--type need() :: {server, module()} | {child, module(), supervisorring:id()}.
+-type need() :: {server, module()} | {child, module(), [supervisorring:id()]}.
 
 %% Runs in the supervisor's top process, with which the check ends.
 -spec start(supervisorring:sup(), Flags :: term()) -> ok.
@@ -87,25 +87,30 @@ await_children(Sup, Missing, Monitor, Ms) ->
         wait ->
             await_children(Sup, Missing, Monitor, min(2 * Ms, ?LONGEST_PAUSE_MS));
         Needed ->
-            Children = [{child, Module, Id} || {Module, Id} <- Needed,
-                                               is_missing(Sup, {child, Module, Id})],
+            Children = [{child, Module, Ids} || {Module, Ids} <- Needed,
+                                                is_missing(Sup, {child, Module, Ids})],
             _ = [logger:error("supervisorring: the child ~tP of ~tp needs ~tp, which this node has "
                               "neither as a module nor as a C++ class", [Id, 10, Sup, Module])
-                 || {child, Module, Id} <- Children],
+                 || {child, Module, [Id | _]} <- Children],
             await_code(Sup, Missing ++ Children, Monitor)
     end.
 
 %% The report is repeated, since the port program may have been restarted.
 -spec await_code(supervisorring:sup(), [need()], reference()) -> ok.
-await_code(_Sup, [], _Monitor) ->
-    ok;
+await_code(Sup, [], _Monitor) ->
+    report(Sup, []);
 await_code(Sup, Missing, Monitor) ->
     report(Sup, Missing),
     pause(Monitor, ?RECHECK_MS),
-    case [Need || Need <- Missing, is_missing(Sup, Need)] of
-        [] -> report(Sup, []);
-        Still -> await_code(Sup, Still, Monitor)
-    end.
+    Needed = supervisorring_inputs:request(needed_modules, [Sup]),
+    Current = [with_current_ids(Need, Needed) || Need <- Missing],
+    await_code(Sup, [Need || Need <- Current, is_missing(Sup, Need)], Monitor).
+
+-spec with_current_ids(need(), wait | [{module(), [supervisorring:id()]}]) -> need().
+with_current_ids({child, Module, _Ids}, Needed) when is_list(Needed) ->
+    {child, Module, proplists:get_value(Module, Needed, [])};
+with_current_ids(Need, _Needed) ->
+    Need.
 
 -spec report(supervisorring:sup(), [need()]) -> ok.
 report(Sup, Missing) ->
@@ -124,8 +129,8 @@ is_missing(_Sup, {server, Module}) ->
             supervisorring_inputs:request(has_class, [Module]) =/= true
     catch _:_NoProgram -> false
     end;
-is_missing(Sup, {child, Module, Id}) ->
+is_missing(Sup, {child, Module, Ids}) ->
     try not supervisorring_code:is_loaded(Module) andalso
-            is_pid(supervisorring_lookup:whereis(Sup, Id))
+            lists:any(fun(Id) -> is_pid(supervisorring_lookup:whereis(Sup, Id)) end, Ids)
     catch _:_Unknown -> false
     end.

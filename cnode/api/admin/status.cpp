@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "api/health/health.h"
+#include "api/health/missing_code.h"
 #include "otp/term/failure_summary.h"
 #include "supervision/member/shared_state.h"
 #include "supervision/supervisor/failing_children.h"
@@ -123,6 +124,7 @@ Term status_of(const SupervisionState& state, const SupervisorState& sup, Instan
        {atom("sent_back"), sent_back_of(state, sup)},
        {atom("servers_sent_back"), servers_sent_back_of(sup, now)},
        {atom("missing_code"), sup.missing_code},
+       {atom("checks_code"), Term::boolean(awaits_code_check(sup))},
        {atom("pending"), pending_of(sup)}});
 }
 

@@ -315,6 +315,9 @@ void HealthAssessment::check_children(const StatusPart& supervisor) {
     not_serving("missing_code", "lacks the code for " + name,
                 "the node has no module and no C++ class for " + phrase::names(modules) +
                     "; add that to its release, or leave the node out with members:");
+  else if (supervisor["checks_code"].is())
+    routine("joining", "is checking its code for " + name,
+            "the node does not know yet whether it has the code for the children of " + name);
   if (const StatusPart back = supervisor["servers_sent_back"]; back.term.is_map())
     degraded("children_sent_back", "Servers of " + name + " have gone back to a BEAM",
              "server " + to_text(back["id"].term, 300) + " of " + name + " cannot run on " + node_ +

@@ -1,6 +1,6 @@
 #include "api/health/missing_code.h"
 
-#include <unordered_set>
+#include <map>
 #include <vector>
 
 #include "supervision/supervisor/child_host.h"
@@ -8,26 +8,40 @@
 namespace supervisorring {
 namespace {
 
-Term needed_modules(const SupervisorState* sup, const WorkerRegistry& workers) {
-  const bool is_complete = sup != nullptr && sup->manager && sup->manager->status().is_settled &&
-                           sup->manager->holders().are_known() && !sup->list->is_expired();
-  if (!is_complete) return atom("wait");
+// One child of a module may happen to be restarting, or terminated.
+constexpr std::size_t kSamples = 8;
 
-  std::unordered_set<Term> seen;
-  std::vector<Term> needed;
+bool knows_children(const SupervisorState& sup) {
+  return sup.manager && sup.manager->status().is_settled && sup.manager->holders().are_known() &&
+         !sup.list->is_expired();
+}
+
+Term needed_modules(SupervisorState* sup, const WorkerRegistry& workers) {
+  if (sup != nullptr) sup->is_checking_code = true;
+  if (sup == nullptr || !knows_children(*sup)) return atom("wait");
+
+  std::map<Term, std::vector<Term>, Precedes> samples;
   for (const SharedSpecs& specs : {sup->static_children.specs(), sup->list->children()})
     for (const SharedSpec& spec : specs) {
-      const Term module = start_target(*spec).module;
       // A pinned child does not come here from another member.
-      if (!spec->is_pinned() && seen.insert(module).second && !has_class_for(workers, *spec))
-        needed.push_back(tuple(module, spec->id));
+      if (spec->is_pinned()) continue;
+      std::vector<Term>& ids = samples[start_target(*spec).module];
+      if (ids.size() < kSamples && !has_class_for(workers, *spec)) ids.push_back(spec->id);
     }
+
+  std::vector<Term> needed;
+  for (const auto& [module, ids] : samples)
+    if (!ids.empty()) needed.push_back(tuple(module, Term::list(ids)));
   return Term::list(std::move(needed));
 }
 
 }  // namespace
 
-void define_missing_code(Node& node, const Supervisors& supervisors,
+bool awaits_code_check(const SupervisorState& sup) {
+  return sup.is_checking_code && knows_children(sup) && !sup.manager->holders().others().empty();
+}
+
+void define_missing_code(Node& node, const Supervisors& supervisors, OwnerResolver& resolver,
                          const WorkerRegistry& workers) {
   node.define_function(
       "supervisorring", "needed_modules", 1,
@@ -37,9 +51,14 @@ void define_missing_code(Node& node, const Supervisors& supervisors,
       Callers::operators);
   node.define_function(
       "supervisorring", "missing_code", 2,
-      [&supervisors](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
-        SupervisorState* const sup = supervisors.find(arguments[0]);
-        if (sup != nullptr) sup->missing_code = arguments[1];
+      [&supervisors, &resolver](ProcessContext& context, std::vector<Term> arguments,
+                                RpcDone done) {
+        if (SupervisorState* const sup = supervisors.find(arguments[0])) {
+          const Term& modules = arguments[1];
+          sup->missing_code = modules;
+          sup->is_checking_code = false;
+          resolver.set_lacking(context, *sup, modules.is_nil() ? "" : to_text(modules, 200));
+        }
         done(atom("ok"));
       },
       Callers::operators);

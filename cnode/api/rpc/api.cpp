@@ -97,7 +97,7 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
                         state->draining, state->faults, state->stores});
   define_exec(node, state->supervisors);
   define_drain(node, state->draining);
-  define_missing_code(node, state->supervisors, state->workers);
+  define_missing_code(node, state->supervisors, state->resolver, state->workers);
 }
 
 }  // namespace supervisorring

@@ -43,12 +43,16 @@ Eligible eligible(std::span<const MemberFacts> facts) {
   const auto runs_it = [&](const MemberFacts& each) {
     return in(out.set, each) && !(each.lacks_it && out.by_all.empty());
   };
-  const bool an_owner_stays = std::ranges::any_of(
-      facts, [&](const MemberFacts& each) { return owns(each) && !each.leaving && runs_it(each); });
+  const auto is_fit = [&](const MemberFacts& each) {
+    return owns(each) && !(each.lacks_code && all_ours);
+  };
+  const bool an_owner_stays = std::ranges::any_of(facts, [&](const MemberFacts& each) {
+    return is_fit(each) && !each.leaving && runs_it(each);
+  });
   for (const MemberFacts& each : facts) {
     if (!each.up) continue;
     if (!owns(each) && anybody_stays) out.drained.push_back(each.node);
-    if (runs_it(each) && (owns(each) || !an_owner_stays))
+    if (runs_it(each) && (is_fit(each) || !an_owner_stays))
       out.members.insert(out.members.end(), all_ours ? each.weight : 1, each.node);
   }
   return out;

@@ -27,6 +27,7 @@ struct MemberFacts {
   unsigned weight = 1;         // it said so; up to kMaxWeight
   bool places_by_all = false;  // it runs the supervisor and gives its children to every member
   bool lacks_it = false;       // a C++ node that is not to run the supervisor
+  bool lacks_code = false;     // a BEAM that has no code for some of the children
   // `members` of the supervisor; nullopt: it does not run it.
   std::optional<OwnerSet> says = {};
 };
@@ -44,7 +45,7 @@ struct Eligible {
 //
 // A C++ node that is not to run the supervisor owns none of its children. A drained member owns
 // nothing, unless somebody who is up would place children by it all the same, or no other member
-// stays up. Weights count while all who are up know of them.
+// stays up. Nor does a BEAM that lacks the code. Weights count while all who are up know of them.
 Eligible eligible(std::span<const MemberFacts> facts);
 
 }  // namespace supervisorring

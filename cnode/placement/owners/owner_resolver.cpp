@@ -52,7 +52,7 @@ bool OwnerResolver::places_by_all(const Term& node, const Term& supervisor) cons
 }
 
 bool OwnerResolver::is_to_run(const Term& node, const SupervisorState& supervisor) const {
-  if (node == ring_.self()) return supervisor.without_class.empty();
+  if (node == ring_.self()) return supervisor.lacking.empty();
   const auto said = said_.find(node);
   return said == said_.end() || said->second.is_to_run(supervisor.name);
 }
@@ -79,9 +79,10 @@ std::vector<MemberFacts> OwnerResolver::facts(const SupervisorState& sup,
   if (!is_up) up.push_back(self);
   std::vector<MemberFacts> out = facts(std::move(up));
   for (MemberFacts& each : out) {
+    bool& declines = each.kind == MemberKind::beam ? each.lacks_code : each.lacks_it;
     if (each.node == self) {
       each.up = is_up;
-      each.lacks_it = !sup.without_class.empty();
+      declines = !sup.lacking.empty();
       if (sup.owners.previous) each.says = sup.owners.previous;
       else if (may_run(sup.phase)) each.says = sup.flags.members;
     }
@@ -89,7 +90,7 @@ std::vector<MemberFacts> OwnerResolver::facts(const SupervisorState& sup,
     each.places_by_all = places_by_all(each.node, sup.name);
     const auto said = said_.find(each.node);
     if (said == said_.end()) continue;
-    each.lacks_it = !said->second.is_to_run(sup.name);
+    declines = !said->second.is_to_run(sup.name);
     if (!said->second.runs(sup.name)) continue;
     const auto& members = said->second.members;
     const auto set = members.find(sup.name);
@@ -134,7 +135,7 @@ std::shared_ptr<const Ring> OwnerResolver::ring_of(const Eligible& who,
 // every C++ node is to run it.
 bool OwnerResolver::all_own(const SupervisorState& sup) const {
   return sup.flags.members.is_all() && !draining_.any() && !weights_.any() &&
-         sup.without_class.empty() && std::ranges::all_of(said_, [&](const auto& each) {
+         sup.lacking.empty() && std::ranges::all_of(said_, [&](const auto& each) {
            return each.second.is_to_run(sup.name) && !each.second.members.contains(sup.name);
          });
 }
@@ -263,9 +264,12 @@ bool OwnerResolver::only_here(const SupervisorState& sup, Without without) const
 std::string OwnerResolver::note(SupervisorState& sup) {
   const bool nobody = settled(sup) && !sup.owners.who.set.is_all() && ring_of(sup)->empty();
   const Eligible& who = sup.owners.who;
-  if (!sup.without_class.empty())
-    return "its children are left to the BEAM nodes: there is no C++ class here (--workers) for " +
-           sup.without_class;
+  if (!sup.lacking.empty())
+    return kind_of(ring_.self()) == MemberKind::beam
+               ? "its children are left to the other members: there is no code here for " +
+                     sup.lacking
+               : "its children are left to the BEAM nodes: there is no C++ class here (--workers) "
+                 "for " + sup.lacking;
   if (!who.by_all.empty() && sup.flags.members.is_all())
     return names(who.by_all) +
            " gives its children to all members, also to C nodes that are not to run it: those "
@@ -448,10 +452,9 @@ void OwnerResolver::ended(SupervisorState& sup) {
   sup.owners = Owners{};
 }
 
-void OwnerResolver::leave_to_beams(ProcessContext& context, SupervisorState& sup,
-                                   std::string these) {
-  if (these == sup.without_class) return;
-  sup.without_class = std::move(these);
+void OwnerResolver::set_lacking(ProcessContext& context, SupervisorState& sup, std::string code) {
+  if (code == sup.lacking) return;
+  sup.lacking = std::move(code);
   ++facts_;
   context.send(kPeerName, atom("$announce"));
 }

@@ -136,9 +136,9 @@ class OwnerResolver {
   // For a supervisor that is about to start here.
   void decide(ProcessContext&, SupervisorState&);
   void ended(SupervisorState&);
-  // From here on this node owns none of the supervisor's children, since it has no C++ class for
-  // `these`; or owns its share again, where that is empty.
-  void leave_to_beams(ProcessContext&, SupervisorState&, std::string these);
+  // This member leaves its share of the children to the others, since it lacks that code. With an
+  // empty text, it owns its share again.
+  void set_lacking(ProcessContext&, SupervisorState&, std::string code);
   // Asks legacy members whether they run supervisors that have `members`, once in kAskLegacy.
   void ask_legacy(ProcessContext&);
   // Before a supervisor with `members` starts on a BEAM. `then` gets the up members that run it and

@@ -77,11 +77,12 @@ struct SupervisorState {
   // were.
   std::unordered_map<Term, ViewNumber> terminated_without_owner;
 
-  // Written by OwnerResolver::leave_to_beams().
-  std::string without_class;
+  // Written by OwnerResolver::set_lacking().
+  std::string lacking;
 
   // Beside a BEAM: the modules that it lacks for the children (api/health/missing_code.h).
   Term missing_code;
+  bool is_checking_code = false;
   // Beside a BEAM: the supervisor's top process there has ended, so what runs here for it will end.
   bool gone = false;
   // Beside a BEAM: start_link waits there for the first children, at most until then.

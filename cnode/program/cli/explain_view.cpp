@@ -17,7 +17,7 @@ std::string reason(const Term& why) {
   return why.is_atom("not_up")    ? "not up"
          : why.is_atom("members") ? "not of its members"
          : why.is_atom("no_supervisor")
-             ? "has no --supervisor of this name, or no C++ class for a child of it"
+             ? "has no --supervisor of this name, or no code for a child of it"
          : why.is_atom("not_started")  ? "has not started the supervisor"
          : why.is_atom("other_store")  ? "uses another store, or a release before 0.8"
          : why.is_atom("kind_unknown") ? "has not said what it is"

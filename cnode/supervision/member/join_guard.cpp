@@ -277,7 +277,7 @@ void JoinGuard::leave_to_fallbacks() {
   for (const RemoteSupervisor& found : found_) {
     const SupervisorState* const sup = parts_.supervisors.find(found.name);
     const bool has_share =
-        sup != nullptr && parts_.ring.is_up(parts_.ring.self()) && sup->without_class.empty();
+        sup != nullptr && parts_.ring.is_up(parts_.ring.self()) && sup->lacking.empty();
     if (has_share || !std::ranges::all_of(found.children, lacks_class)) shared.insert(found.name);
   }
 
@@ -318,10 +318,10 @@ void JoinGuard::leave_to_beams(ProcessContext& context) {
   if (missing.size() == parts_.supervisors.by_name.size() && !parts_.ring.is_up(parts_.ring.self()))
     missing.clear();
   for (const auto& [name, sup] : parts_.supervisors)
-    parts_.resolver.leave_to_beams(context, *sup, std::move(missing[sup->name]));
+    parts_.resolver.set_lacking(context, *sup, std::move(missing[sup->name]));
   std::erase_if(found_, [&](const RemoteSupervisor& found) {
     const SupervisorState* const sup = parts_.supervisors.find(found.name);
-    return sup && !sup->without_class.empty();
+    return sup && !sup->lacking.empty();
   });
 }
 

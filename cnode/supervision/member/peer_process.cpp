@@ -253,9 +253,13 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
   PeerHello hello;
   hello.answer = answer;
   hello.kind = atom(parts_.settings.host->kind() == MemberKind::beam ? "beam" : "cnode");
-  if (parts_.settings.host->kind() == MemberKind::native) hello.named.emplace();
+  // A BEAM may start any supervisor, so it names them only to leave one out.
+  if (parts_.settings.host->kind() == MemberKind::native ||
+      std::ranges::any_of(parts_.supervisors,
+                          [](const auto& each) { return !each.second->lacking.empty(); }))
+    hello.named.emplace();
   for (const auto& [name, sup] : parts_.supervisors) {
-    if (hello.named && sup->without_class.empty()) hello.named->push_back(sup->name);
+    if (hello.named && sup->lacking.empty()) hello.named->push_back(sup->name);
     if (!sup->runs()) continue;
     hello.supervisors.push_back(sup->name);
     if (!sup->flags.members.is_all()) hello.members.emplace(sup->name, sup->flags.members);
@@ -293,7 +297,7 @@ void PeerProcess::handle_announce(ProcessContext& context) {
 void PeerProcess::announce_supervisor(ProcessContext& context, const Term& name) {
   const SupervisorState* const sup = parts_.supervisors.find(name);
   if (sup == nullptr) return;
-  const PeerRuns runs{name, sup->runs(), sup->flags.members, sup->without_class.empty()};
+  const PeerRuns runs{name, sup->runs(), sup->flags.members, sup->lacking.empty()};
   const Term news = encode_peer_message({context.self(), runs});
   for (const auto& [node, peer] : parts_.peers.connected) {
     if (peer.hello && !peer.is_outdated) context.send(tuple(kPeerName, node), news);

@@ -659,7 +659,7 @@ bool LocalSup::add_on_beam(ProcessContext& context, const Term& from, const Term
       [this, from, lacks = without_class({child}, [](const auto&) { return false; })](
           ProcessContext& own, const CallResult& answer) {
         if (answer.ok && read_start_answer(answer.value).kind == StartAnswer::Kind::started)
-          parts_.resolver.leave_to_beams(own, *sup_, lacks);
+          parts_.resolver.set_lacking(own, *sup_, lacks);
         own.answer(from, answer);
       });
   return true;

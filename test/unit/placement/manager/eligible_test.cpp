@@ -129,6 +129,15 @@ TEST(Eligible, TheOwnerIsTheMemberOfTheFirstPointFromTheKeyThatIsEligible) {
   }
 }
 
+TEST(Eligible, ABeamWithoutTheCodeOwnsChildrenOnlyIfNoOtherMemberStays) {
+  auto facts = members({{.node = kFirst, .lacks_code = true}, {.node = kSecond}});
+  EXPECT_EQ(eligible(facts).members, std::vector{kSecond});
+  facts[1].lacks_code = true;
+  EXPECT_EQ(eligible(facts).members, (std::vector{kFirst, kSecond}));
+  facts[1] = {.node = kSecond, .is_ours = false};
+  EXPECT_EQ(eligible(facts).members, (std::vector{kFirst, kSecond}));
+}
+
 TEST(Eligible, AreThoseOfTheSetThatHaveSaidWhatTheyAre) {
   auto facts = members({{.node = kFirst, .kind = MemberKind::native, .says = set_of("native")},
                         {.node = kSecond, .kind = MemberKind::beam, .says = set_of("native")},

@@ -7,12 +7,13 @@
 %%   link   a process that it is linked to has been handed off, or a supervisor above it restarts
 %%          its children
 %%
-%% The links of a C++ child are not followed.
+%% A C++ child has no keeper, so its member is warned instead. The links of a child on a C node are
+%% not followed.
 -module(supervisorring_bystanders).
 
 -include("../supervisorring.hrl").
 
--export([warn/1, follow_links/2, note_warning/0, exit_reason/3]).
+-export([warn/1, follow_links/2, note_warning/0, exit_reason/3, note_signal/2]).
 
 %% Within this time, the instance has terminated and its exit signal has spread.
 -define(WARNING_MS, 30000).
@@ -42,6 +43,9 @@ visit(Pid, Seen) ->
                    #child{kind = keeper, keeper = Keeper} when is_pid(Keeper) ->
                        Keeper ! {?ORDER, bystander},
                        true;
+                   #child{kind = proxy} ->
+                       Pid ! {?ORDER, bystander},
+                       true;
                    _ ->
                        process_info(Pid, trap_exit) =:= {trap_exit, false}
                end,
@@ -50,12 +54,18 @@ visit(Pid, Seen) ->
         false -> Seen#{Pid => []}
     end.
 
-%% Release 0.8 lacks the function.
+%% Release 0.8 lacks both functions.
 -spec follow_on(node(), [pid()], seen()) -> seen().
 follow_on(Node, Pids, Seen) ->
-    Args = [Pids, Seen],
-    case supervisorring_routing:has_gate(Node) =:= true andalso
-             supervisorring_remote:multicall([Node], ?MODULE, follow_links, Args, ?ASK_MS) of
+    Ask = fun(Module, Function, Args) ->
+        supervisorring_remote:multicall([Node], Module, Function, Args, ?ASK_MS)
+    end,
+    Answer = case {supervisorring_routing:is_ours(Node), supervisorring_routing:has_gate(Node)} of
+                 {true, true} -> Ask(?MODULE, follow_links, [Pids, Seen]);
+                 {true, false} -> Ask(supervisorring, warn_children, [Pids, link]);
+                 {false, _} -> no_member
+             end,
+    case Answer of
         [{ok, #{} = More}] -> More;
         _ -> maps:merge(Seen, maps:from_keys(Pids, []))
     end.
@@ -66,7 +76,7 @@ links(Pid) when node(Pid) =:= node() ->
 links(_Remote) ->
     [].
 
-%% Runs in a keeper that has been warned.
+%% Runs in a keeper or proxy that has been warned.
 -spec note_warning() -> ok.
 note_warning() ->
     put(?MODULE, supervisorring_deadline:from_timeout(?WARNING_MS)),
@@ -78,6 +88,18 @@ exit_reason(Reason, Spec, Supervisor) ->
     case is_normal(Reason) andalso is_transient(Spec) andalso cause(Reason, Supervisor) of
         false -> Reason;
         Cause -> {'$not_final', Cause, Reason}
+    end.
+
+%% Runs in a proxy, before it passes the exit signal of a linked process on to its C++ child.
+-spec note_signal(Reason :: term(), Supervisor :: pid()) -> ok.
+note_signal(Reason, Supervisor) ->
+    case Reason =/= normal andalso is_normal(Reason) andalso cause(Reason, Supervisor) of
+        false ->
+            ok;
+        Cause ->
+            try supervisorring_inputs:request(warn_children, [[self()], Cause])
+            catch exit:_NoProgram -> ok
+            end
     end.
 
 is_normal({shutdown, _}) -> true;
@@ -95,11 +117,10 @@ cause(Reason, Supervisor) ->
     Above = functions_above(Supervisor),
     Stops = lists:member({gen_server, try_terminate}, Above) orelse
         element(1, init:get_status()) =:= stopping,
-    IsHit = Reason =:= shutdown orelse Reason =:= {shutdown, passivated},
 
     if
         Stops -> stop;
-        not IsHit -> false;
+        Reason =/= shutdown -> false;
         true ->
             case is_warned() orelse lists:member({supervisor, terminate_children}, Above) of
                 true -> link;

@@ -73,11 +73,15 @@ handle({'DOWN', Ending, process, _, _}, #proxy{ending = Ending} = Proxy) ->
 handle({?ORDER, collect_garbage}, Proxy) ->
     erlang:garbage_collect(),
     Proxy;
+handle({?ORDER, bystander}, Proxy) ->
+    supervisorring_bystanders:note_warning(),
+    Proxy;
 handle({?ORDER, _Late}, Proxy) ->
     Proxy;
 handle({'EXIT', Parent, Reason}, #proxy{parent = Parent} = Proxy) when Reason =/= normal ->
     finish(Reason, Proxy);
-handle({'EXIT', From, Reason}, Proxy) ->
+handle({'EXIT', From, Reason}, #proxy{parent = Parent} = Proxy) ->
+    supervisorring_bystanders:note_signal(Reason, Parent),
     supervisorring_worker_port:report(Proxy#proxy.port, {exit, self(), From, Reason}),
     Proxy;
 handle(Message, Proxy) ->

@@ -72,6 +72,18 @@ void define_elixir_supervisor(Node& node, const State& state) {
   });
 }
 
+// erl/supervisor/supervisorring_bystanders.erl calls warn_children(Pids, Cause).
+void define_warning(Node& node, const State& state) {
+  const auto warn = [state](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
+    for (const auto& [name, sup] : state->supervisors)
+      for (const Term& pid : arguments[0].elements())
+        if (sup->local_process != nullptr)
+          sup->local_process->instances().warn(pid, arguments[1], context.time().now);
+    done(atom("ok"));
+  };
+  node.define_function("supervisorring", "warn_children", 2, warn);
+}
+
 }  // namespace
 
 void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
@@ -89,6 +101,7 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
                               {state->supervisors, state->views, state->stores}});
   define_store_requests(node, state->stores.store, state->committer);
   define_removal(node);
+  define_warning(node, state);
   define_elixir_supervisor(node, state);
   define_call(node, state->supervisors, state->resolver, state->ambiguous_exits,
               state->availability, state->ring);

@@ -55,6 +55,16 @@ Callback callback_that_ran(Callback called, const Term& result) {
   return result[1].is_atom("migrate") ? Callback::migrate : Callback::none;
 }
 
+// Within this time, an instance has terminated and its exit signal has spread.
+constexpr Duration kWarningLasts = std::chrono::seconds(30);
+
+// That is how a C++ instance exits after its handoff, and any server that is passivated.
+bool is_exit_of_handoff(const Term& reason) {
+  return reason.is_tagged("shutdown", 2) &&
+         (reason[1].is_atom("passivated") ||
+          (reason[1].is_tagged("moved", 2) && reason[1][1].is_pid()));
+}
+
 // The old instance still has what the new one needs.
 std::string with_remedy(const std::string& start_error) {
   const auto has = [&](const char* text) { return start_error.find(text) != std::string::npos; };
@@ -585,11 +595,21 @@ CallContinuation Instances::awaiting_release(const Ticket& ticket, const Process
   };
 }
 
+void Instances::warn(const Term& pid, const Term& cause, Instant now) {
+  if (sup_.local->id_of(pid)) warned_.insert_or_assign(pid, Warning{cause, now + kWarningLasts});
+}
+
 // A keeper reports {'$not_final', stop | link, Reason} if it knows that the exit was not the
 // child's choice (erl/supervisor/supervisorring_bystanders.erl).
 bool Instances::spare(ProcessContext& context, const Term& pid, const Term& reported) {
   const bool is_marked = reported.is_tagged("$not_final", 3);
   const Term& reason = is_marked ? reported[2] : reported;
+  Term cause = is_marked ? reported[1] : Term();
+  if (const auto warning = warned_.extract(pid);
+      warning && context.time().now < warning.mapped().until &&
+      (reason.is_atom("shutdown") || warning.mapped().cause.is_atom("stop")))
+    cause = warning.mapped().cause;
+
   const bool is_transferred = transferred_.erase(pid) > 0;
   const auto id = is_abnormal_stop(reason) ? std::nullopt : sup_.local->id_of(pid);
   const auto view = id ? sup_.local->find(*id) : std::nullopt;
@@ -598,10 +618,8 @@ bool Instances::spare(ProcessContext& context, const Term& pid, const Term& repo
   const bool is_transient = runs && view->spec.restart == RestartType::transient;
 
   const bool member_stops =
-      (is_marked && reported[1].is_atom("stop")) || peers_.ring.leaving() || peers_.ring.minority();
-  // A C++ instance that has been handed off exits with {shutdown, {moved, New}}.
-  const bool by_link =
-      is_marked || (reason.is_tuple(2) && reason[1].is_tagged("moved", 2) && reason[1][1].is_pid());
+      cause.is_atom("stop") || peers_.ring.leaving() || peers_.ring.minority();
+  const bool by_link = cause.is_atom() || is_exit_of_handoff(reason);
   if ((runs && is_transferred && view->spec.restart != RestartType::permanent) ||
       (is_transient && member_stops)) {
     // Its next owner starts it. A restart here would miss whatever has stopped already.

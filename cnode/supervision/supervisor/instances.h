@@ -50,6 +50,9 @@ class Instances {
   bool started(ProcessContext&, StartToken, const Result<Term>& pid);
   // Returns false unless it is a candidate, or a child whose exit must not count as its end.
   bool exited(ProcessContext&, const Term& pid, const Term& reason);
+  // An exit signal `shutdown` may be about to reach that C++ instance, for the cause `stop` or
+  // `link` (erl/supervisor/supervisorring_bystanders.erl).
+  void warn(const Term& pid, const Term& cause, Instant now);
   // The init of a C++ candidate has begun in that process.
   void begun(StartToken, const Term& pid);
   void note_suspended_setup(StartToken);
@@ -144,6 +147,11 @@ class Instances {
   std::unordered_map<Term, ChildKey> terminating_;
   std::unordered_set<Term> paused_;       // the pids of the C++ instances that hold their messages
   std::unordered_set<Term> transferred_;  // the pids of the paused instances whose state is read
+  struct Warning {
+    Term cause;
+    Instant until;
+  };
+  std::unordered_map<Term, Warning> warned_;    // by pid
   std::unordered_map<Term, bool> has_migrate_;  // by {SupervisorModule, ChildModules}
   std::size_t passing_on_ = 0;
 };

@@ -30,9 +30,9 @@ end_per_suite(_Config) -> ok.
 %% Transient children
 
 %% A child that was linked to a later sibling of its supervisor was deleted with its checkpoint.
-a_stop_of_the_tree_deletes_no_child(_Config) ->
-    A = beam("a", []),
-    Ids = ids(game, 4),
+a_stop_of_the_tree_deletes_no_child(Config) ->
+    A = beam("a", [], workers(Config)),
+    Ids = ids(game, 4) ++ ids(cpp, 2),
     in(A, fun() ->
         Args = [{local, ?SUP}, rollout_child, {ring, #{}}],
         Ring = #{id => ring, type => supervisor, start => {supervisorring, start_link, Args}},
@@ -61,30 +61,34 @@ a_stop_of_the_tree_deletes_no_child(_Config) ->
         await_values(Ids),
 
         %% Their own stops still remove them.
-        [ok = call(Id, {stop, Why}) || {Id, Why} <- [{game1, normal}, {game2, shutdown}]],
+        Stops = [{game1, normal}, {game2, shutdown}, {cpp1, shutdown}],
+        [ok = call(Id, {stop, Why}) || {Id, Why} <- Stops],
         Listed = fun() ->
             lists:sort([Id || {Id, _, _, _} <- supervisorring:which_children(?SUP)])
         end,
-        eventually(Listed, [game3, game4], ?MS)
+        eventually(Listed, [cpp2, game3, game4], ?MS)
     end).
 
 %% It ignores the shutdown, so the children's exits are handled before their supervisor stops.
 start_slow() ->
     {ok, spawn_link(fun() -> process_flag(trap_exit, true), timer:sleep(infinity) end)}.
 
-a_handoff_deletes_no_linked_child(_Config) ->
-    [A, B] = [beam("a", []), beam("b", ["a"])],
+a_handoff_deletes_no_linked_child(Config) ->
+    Beam = fun(Name, Join) -> beam(Name, Join, workers(Config)) end,
+    [A, B] = [Beam("a", []), Beam("b", ["a"])],
     [supervise(Member, #{}) || Member <- [A, B]],
-    server_kit:await_owners(A, ?SUP, ["a", "b"]),
-    {Games, Rooms} = {ids(game, 24), ids(room, 24)},
+    {Games, Rooms} = {ids(game, 24) ++ ids(cpp, 48), ids(room, 72)},
+    in(A, fun() -> add_saved([cpp0]) end),
+    server_kit:c_node("x", ["a"], [?SUP], [], Config),
+    server_kit:await_owners(A, ?SUP, ["a", "b", "x"]),
     in(A, fun() ->
         add_saved(Games ++ Rooms),
         [true = call(Game, {link, supervisorring:whereis(?SUP, Room)})
          || {Game, Room} <- lists:zip(Games, Rooms)]
     end),
 
-    supervise(beam("c", ["a"]), #{}),
-    await_placed(A, Games ++ Rooms, ["a", "b", "c"]),
+    supervise(Beam("c", ["a"]), #{}),
+    await_placed(A, Games ++ Rooms, ["a", "b", "c", "x"]),
     in(A, fun() -> await_values(Games ++ Rooms) end).
 
 %% Handoffs
@@ -126,8 +130,7 @@ a_taken_name_has_its_remedy_logged(_Config) ->
     eventually(fun() -> dropin_kit:lines(A, "handoff: :stop_first") =/= [] end, true, ?MS).
 
 a_large_state_moves(Config) ->
-    Env = #{workers => [proplists:get_value(workers, Config)]},
-    A = beam("a", [], Env),
+    A = beam("a", [], workers(Config)),
     server_kit:supervise(A, [{name, ?SUP}]),
     in(A, fun() ->
         {ok, _} = supervisorring:start_child(?SUP, #{id => 1, start => {index, start_link, [1]}}),
@@ -154,8 +157,8 @@ a_node_without_the_code_is_not_ready(_Config) ->
     end,
     in(A, Define),
     Supervise(A),
-    Room = #{id => 1, start => {room, start_link, []}},
-    {ok, _} = in(A, fun() -> supervisorring:start_child(?SUP, Room) end),
+    Room = fun(Id) -> #{id => Id, start => {room, start_link, []}} end,
+    {ok, _} = in(A, fun() -> supervisorring:start_child(?SUP, Room(1)) end),
     [1] = in(A, fun() -> call_all(counters, lists:seq(1, 20), add) end),
 
     in(B, fun() -> dropin_kit:define(counter, "unrelated() -> ok.") end),
@@ -168,8 +171,18 @@ a_node_without_the_code_is_not_ready(_Config) ->
     ?assertEqual([2], in(A, fun() -> call_all(counters, lists:seq(1, 20), add) end)),
     ?assertEqual([1], in(A, fun() -> call_all(counters, lists:seq(21, 40), add) end)),
 
+    %% It takes no share, and stays unready when the child that it has seen first is gone.
+    server_kit:await_owners(A, ?SUP, ["a"]),
+    in(A, fun() ->
+        [{ok, _} = supervisorring:start_child(?SUP, Room(Id)) || Id <- lists:seq(2, 20)],
+        ok = supervisorring:remove_child(?SUP, 1)
+    end),
+    timer:sleep(2500),
+    ?assertEqual([[counter], [room]], Missing()),
+
     in(B, Define),
-    eventually(fun() -> problems(B, not_serving) end, [], ?MS).
+    eventually(fun() -> problems(B, not_serving) end, [], ?MS),
+    await_placed(A, lists:seq(2, 20), ["a", "b"]).
 
 a_beam_serves_what_a_class_cannot(Config) ->
     A = beam("a", []),
@@ -200,7 +213,7 @@ a_beam_serves_what_a_class_cannot(Config) ->
 
 %% A later release has saved the field `tags', and has a handler of that name.
 a_rollback_keeps_a_field_and_a_key(Config) ->
-    A = beam("a", [], #{workers => [proplists:get_value(workers, Config)]}),
+    A = beam("a", [], workers(Config)),
     server_kit:supervise(A, [{name, ?SUP}, {on_demand, rolled_back}]),
     Keyed = fun() -> supervisorring:call(?SUP, 1, tags, [{idempotency_key, key}]) end,
     in(A, fun() ->
@@ -247,6 +260,8 @@ beam(Name, Join) -> beam(Name, Join, #{}).
 beam(Name, Join, Env) ->
     ring_cluster:start_dropin(Name, Env#{join => lists:map(fun ring_cluster:node_name/1, Join)}).
 
+workers(Config) -> #{workers => [proplists:get_value(workers, Config)]}.
+
 supervise(Member, Flags) ->
     in(Member, fun() ->
         {ok, Pid} = supervisorring:start_link({local, ?SUP}, rollout_child, {ring, Flags}),
@@ -257,10 +272,17 @@ ids(Kind, Count) -> [list_to_atom(lists:concat([Kind, N])) || N <- lists:seq(1, 
 
 add_saved(Ids) ->
     [begin
-         {ok, _} = supervisorring:start_child(?SUP, rollout_child:spec(Id, start_link, transient)),
+         {ok, _} = supervisorring:start_child(?SUP, transient(Id)),
          ok = call(Id, {set, 1000}),
          ok = call(Id, save)
      end || Id <- Ids].
+
+transient(Id) ->
+    Spec = rollout_child:spec(Id, start_link, transient),
+    case atom_to_list(Id) of
+        "cpp" ++ _ -> Spec#{start := {cpp_game, start_link, [Id]}, modules := [cpp_game]};
+        _ -> Spec
+    end.
 
 call(Id, Request) -> supervisorring:call(?SUP, Id, Request, ?MS).
 

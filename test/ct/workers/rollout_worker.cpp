@@ -34,10 +34,32 @@ struct Index : Actor<Index, std::string> {
 };
 SR_HANDLERS(Index, fill, size);
 
+// It takes the requests of rollout_child.erl.
+class Game : public GenServer {
+ public:
+  CallReaction handle_call(const Term& request, const From&) override {
+    if (request.is_atom("get")) return reply(value_);
+    if (request.is_tagged("stop", 2)) return stop(request[1], atom("ok"));
+    if (request.is_tagged("link", 2)) {
+      process().link(request[1]);
+      return reply(atom("true"));
+    }
+    if (request.is_tagged("set", 2)) value_ = request[1];
+    else context().checkpoint();
+    return reply(atom("ok"));
+  }
+  std::optional<Term> save_state() override { return value_; }
+  void load_state(const Term& state) override { value_ = state; }
+
+ private:
+  Term value_ = integer(0);
+};
+
 SUPERVISORRING_WORKERS(registry) {
   registry.add<Narrow>("narrow");
   registry.add<Narrow>("rolled_back");
   registry.add<Forgetful>("forgetful");
   registry.add<Broken>("broken");
   registry.add<Index>("index");
+  registry.add<Game>("cpp_game");
 }

@@ -134,8 +134,8 @@ std::shared_ptr<const Ring> OwnerResolver::ring_of(const Eligible& who,
 // True in most clusters: nobody is drained or has a weight, the supervisor has no `members`, and
 // every C++ node is to run it.
 bool OwnerResolver::all_own(const SupervisorState& sup) const {
-  return sup.flags.members.is_all() && !draining_.any() && !weights_.any() &&
-         sup.lacking.empty() && std::ranges::all_of(said_, [&](const auto& each) {
+  return sup.flags.members.is_all() && !draining_.any() && !weights_.any() && sup.lacking.empty() &&
+         std::ranges::all_of(said_, [&](const auto& each) {
            return each.second.is_to_run(sup.name) && !each.second.members.contains(sup.name);
          });
 }
@@ -269,7 +269,8 @@ std::string OwnerResolver::note(SupervisorState& sup) {
                ? "its children are left to the other members: there is no code here for " +
                      sup.lacking
                : "its children are left to the BEAM nodes: there is no C++ class here (--workers) "
-                 "for " + sup.lacking;
+                 "for " +
+                     sup.lacking;
   if (!who.by_all.empty() && sup.flags.members.is_all())
     return names(who.by_all) +
            " gives its children to all members, also to C nodes that are not to run it: those "

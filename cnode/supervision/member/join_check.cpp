@@ -24,6 +24,13 @@ std::string without_class(const std::vector<ChildSpec>& children,
   return named;
 }
 
+Share share_of(const Shortfall& known) {
+  if (known.has_fallback && (known.has_some_class || known.has_share) &&
+      !known.holds_stranded_child)
+    return Share::partial;
+  return known.runs_on_beam && !known.runs_on_legacy ? Share::none : Share::impossible;
+}
+
 Result<bool> check_join(const std::vector<RemoteSupervisor>& supervisors,
                         const std::function<bool(const Term& name)>& defined_here,
                         const std::function<bool(const ChildSpec&)>& can_start) {

@@ -1,10 +1,14 @@
 // JoinCheck: may this node own its share of what another member's supervisors run?
 //
-// A child that its owner cannot start is lost. So this node needs a factory for each child of the
-// supervisors that it runs, unless their `members` leave it out. A legacy member gives children to
-// every member: beside one, this node has to run all its supervisors.
+// What a C node cannot run, a BEAM of ours runs: share_of() says how. Only where none can, the node
+// does not join, or stands aside, since a child that its owner cannot start is lost. `--force`
+// overrides that refusal.
+//
+// A legacy member gives children to every member: beside one, this node has to run all its
+// supervisors.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <vector>
 
@@ -22,6 +26,25 @@ struct RemoteSupervisor {
   // Why this node may not run it beside that member at all; empty: it may
   std::string refused = {};
 };
+
+// What is known of a supervisor for some of whose children this node has no class.
+struct Shortfall {
+  bool has_some_class = false;
+  bool has_share = false;  // It is up, and owns children already.
+  // A deploy has changed the module of a child that runs here. An owner hands no child off, so the
+  // node has to give its share up until that child has moved with its state.
+  bool holds_stranded_child = false;
+  bool has_fallback = false;  // A BEAM can take single children (placement/manager/fallbacks.h).
+  bool runs_on_beam = false;
+  bool runs_on_legacy = false;
+};
+
+enum class Share : std::uint8_t {
+  partial,     // It owns its share, and declines those children one by one.
+  none,        // The BEAMs own all children.
+  impossible,  // No BEAM can help.
+};
+Share share_of(const Shortfall&);
 
 // The classes of the children that this node cannot start; empty: it can start all.
 std::string without_class(const std::vector<ChildSpec>& children,

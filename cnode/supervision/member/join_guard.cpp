@@ -250,79 +250,63 @@ void JoinGuard::start_again(ProcessContext& context) {
   }
 }
 
-// Tells whether a BEAM can run those children of the supervisor for which this node has no class.
-bool JoinGuard::has_fallback(const Term& supervisor) const {
-  const SupervisorState* const sup = parts_.supervisors.find(supervisor);
-  if (sup == nullptr || sup->flags.on_demand) return false;
+Shortfall JoinGuard::shortfall_of(const SupervisorState& sup) const {
+  Shortfall known{.has_share = parts_.ring.is_up(parts_.ring.self()) && sup.lacking.empty()};
+  bool all_said_hello = true, has_beam_owner = false;
 
-  bool is_found = false;
   for (const RemoteSupervisor& found : found_) {
     const PeerInfo* const peer = parts_.peers.find(found.member);
-    if (peer == nullptr || !peer->hello) return false;
-    const auto set = peer->hello->members.find(supervisor);
-    const bool may_own = set == peer->hello->members.end() ||
-                         std::ranges::count(set->second.nodes, found.member) > 0;
-    is_found = is_found || (found.name == supervisor && peer->is_beam() && may_own);
+    const bool is_legacy = peer == nullptr || !peer->hello;
+    all_said_hello = all_said_hello && !is_legacy;
+    if (found.name != sup.name) continue;
+
+    if (is_legacy) {
+      known.runs_on_legacy = true;
+    } else if (peer->is_beam()) {
+      known.runs_on_beam = true;
+      const auto set = peer->hello->members.find(sup.name);
+      has_beam_owner = has_beam_owner || set == peer->hello->members.end() ||
+                       std::ranges::count(set->second.nodes, found.member) > 0;
+    }
+
+    for (const ChildSpec& spec : found.children) {
+      const auto child = sup.local ? sup.local->find(spec.id) : std::nullopt;
+      if (has_class_for(parts_.workers, spec)) known.has_some_class = true;
+      else if (child && child->pid.is_pid()) known.holds_stranded_child = true;
+    }
   }
-  return is_found && all_know_fallbacks(parts_.peers);
+
+  known.has_fallback =
+      has_beam_owner && all_said_hello && !sup.flags.on_demand && all_know_fallbacks(parts_.peers);
+  return known;
 }
 
-// This node declines those children one by one, and so can run the supervisor. If it has no class
-// for any of them, it does not take up a share.
-void JoinGuard::leave_to_fallbacks() {
-  const auto lacks_class = [this](const ChildSpec& spec) {
-    return !has_class_for(parts_.workers, spec);
-  };
-  std::unordered_set<Term> shared;
-  for (const RemoteSupervisor& found : found_) {
-    const SupervisorState* const sup = parts_.supervisors.find(found.name);
-    const bool has_share =
-        sup != nullptr && parts_.ring.is_up(parts_.ring.self()) && sup->lacking.empty();
-    if (has_share || !std::ranges::all_of(found.children, lacks_class)) shared.insert(found.name);
-  }
-
-  std::erase_if(shared, [this](const Term& name) { return !has_fallback(name); });
-
-  // A deploy has changed the module of a child that runs here. An owner hands no child off, so this
-  // node gives its share up until that child has moved with its state.
-  for (const RemoteSupervisor& found : found_) {
-    const SupervisorState* const sup = parts_.supervisors.find(found.name);
-    const auto is_stranded = [&](const ChildSpec& spec) {
-      const auto view = sup != nullptr && sup->local ? sup->local->find(spec.id) : std::nullopt;
-      return view && view->pid.is_pid() && lacks_class(spec);
-    };
-    if (std::ranges::any_of(found.children, is_stranded)) shared.erase(found.name);
-  }
-
-  for (RemoteSupervisor& found : found_)
-    if (shared.contains(found.name)) std::erase_if(found.children, lacks_class);
-}
-
-// A supervisor with a child that has no C++ class here, when a BEAM runs it. Who joins and has no
-// other supervisor is refused instead: it was started wrongly.
+// Takes the children that a BEAM is to run out of found_, so that check_join() judges the rest.
 void JoinGuard::leave_to_beams(ProcessContext& context) {
-  std::unordered_map<Term, std::string> missing;
-  std::unordered_set<Term> on_beams, on_legacy;
-  for (const RemoteSupervisor& found : found_) {
-    const PeerInfo* const peer = parts_.peers.find(found.member);
-    if (!peer || !peer->hello) on_legacy.insert(found.name);
-    else if (peer->is_beam()) on_beams.insert(found.name);
-    if (!found.owned_here) continue;
-    missing[found.name] += without_class(found.children, [this](const ChildSpec& spec) {
-      return has_class_for(parts_.workers, spec);
-    });
+  const auto has_class = [this](const ChildSpec& spec) {
+    return has_class_for(parts_.workers, spec);
+  };
+
+  std::unordered_map<Term, std::string> given_up;  // the missing classes, by supervisor
+  for (const auto& [name, sup] : parts_.supervisors) {
+    const Share share = share_of(shortfall_of(*sup));
+    for (RemoteSupervisor& found : found_) {
+      if (found.name != sup->name) continue;
+      if (share == Share::partial) std::erase_if(found.children, std::not_fn(has_class));
+      if (share == Share::none && found.owned_here)
+        given_up[sup->name] += without_class(found.children, has_class);
+    }
   }
-  std::erase_if(missing, [&](const auto& each) {
-    return each.second.empty() || !on_beams.contains(each.first) || on_legacy.contains(each.first);
-  });
-  if (missing.size() == parts_.supervisors.by_name.size() && !parts_.ring.is_up(parts_.ring.self()))
-    missing.clear();
+  std::erase_if(given_up, [](const auto& each) { return each.second.empty(); });
+
+  // A node that would join for nothing has been started wrongly, and is refused instead.
+  if (given_up.size() == parts_.supervisors.by_name.size() &&
+      !parts_.ring.is_up(parts_.ring.self()))
+    given_up.clear();
+
+  std::erase_if(found_, [&](const auto& found) { return given_up.contains(found.name); });
   for (const auto& [name, sup] : parts_.supervisors)
-    parts_.resolver.set_lacking(context, *sup, std::move(missing[sup->name]));
-  std::erase_if(found_, [&](const RemoteSupervisor& found) {
-    const SupervisorState* const sup = parts_.supervisors.find(found.name);
-    return sup && !sup->lacking.empty();
-  });
+    parts_.resolver.set_lacking(context, *sup, std::move(given_up[sup->name]));
 }
 
 void JoinGuard::answered(ProcessContext& context) {
@@ -342,7 +326,6 @@ void JoinGuard::answered(ProcessContext& context) {
         sup && sup->flags.on_demand)
       found.children.push_back(sup->flags.on_demand->spec_for(atom("on_demand")));
   start_again(context);
-  leave_to_fallbacks();
   leave_to_beams(context);
   const std::string store = other_store();
   const auto verdict =

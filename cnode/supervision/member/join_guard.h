@@ -78,8 +78,7 @@ class JoinGuard : public Process {
   // A member that does not answer is passed over, with a line in the log.
   void skip(ProcessContext&, const Term& node, const std::string& what, const Term& why);
   void start_again(ProcessContext&);  // supervisors that are down here and run elsewhere
-  bool has_fallback(const Term& supervisor) const;
-  void leave_to_fallbacks();
+  Shortfall shortfall_of(const SupervisorState&) const;
   void leave_to_beams(ProcessContext&);
   void answered(ProcessContext&);  // one question less; the last one gives the answer
 

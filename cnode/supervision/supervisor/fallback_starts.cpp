@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "cluster/member/requests.h"
+#include "otp/supervisor/start_answer.h"
+#include "supervision/member/join_check.h"
 #include "worker/server/server_record.h"
 #include "worker/server/takeover.h"
 
@@ -56,34 +58,79 @@ bool FallbackStarts::has_fallback(const ChildSpec& spec) const {
 }
 
 void FallbackStarts::ask_about(ProcessContext& context, const ChildSpec& spec) {
-  if (!sup_.manager || !sup_.manager->fallbacks().may_decline() || spec.is_on_demand()) return;
+  if (!may_decline() || spec.is_on_demand()) return;
   const Term module = start_target(spec).module;
-  if (modules_.try_emplace(module).second) ask(context, module);
+  if (modules_.try_emplace(module).second) ask_all(context, module);
 }
 
 void FallbackStarts::ask_again(ProcessContext& context) {
   for (auto& [module, answers] : modules_) {
     std::erase_if(answers, [this](const auto& each) { return !peers_.ring.is_up(each.first); });
-    ask(context, module);
+    ask_all(context, module);
   }
 }
 
-void FallbackStarts::ask(ProcessContext& context, const Term& module) {
+void FallbackStarts::ask_all(ProcessContext& context, const Term& module) {
   for (const Term& node : fallbacks())
-    context.erpc(node, atom("code"), atom("ensure_loaded"), {module}, kChangeTimeout,
-                 [this, module, node](ProcessContext&, const CallResult& answer) {
-                   note_answer(module, node, answer);
-                 });
+    ask(context, module, node, kChangeTimeout, [](ProcessContext&, const CallResult&) {});
 }
 
-void FallbackStarts::note_answer(const Term& module, const Term& node, const CallResult& answer) {
-  if (!answer.ok) return;
-  modules_[module][node] = answer.value.is_tagged("module", 2) ? HasModule::yes : HasModule::no;
+void FallbackStarts::ask(ProcessContext& context, const Term& module, const Term& node,
+                         Duration timeout, CallContinuation then) {
+  context.erpc(node, atom("code"), atom("ensure_loaded"), {module}, timeout,
+               [=, this, then = std::move(then)](ProcessContext& own, const CallResult& answer) {
+                 if (answer.ok)
+                   modules_[module][node] =
+                       answer.value.is_tagged("module", 2) ? HasModule::yes : HasModule::no;
+                 then(own, answer);
+               });
 }
 
-bool FallbackStarts::delegate(ProcessContext& context, const ChildSpec& spec, const Term& request,
+bool FallbackStarts::delegate(ProcessContext& context, const ChildSpec& spec,
                               CallContinuation then) {
-  const Term reason = sup_.manager ? sup_.manager->fallbacks().reason_to_decline(spec) : Term();
+  return may_decline() &&
+         pass_on(context, spec, tuple(atom("start_child"), to_wire(spec)), std::move(then));
+}
+
+bool FallbackStarts::delegate(ProcessContext& context, const SupRequest& request,
+                              const CallContinuation& then) {
+  using Kind = SupRequest::Kind;
+  if (!request.is(Kind::add_child, Kind::start_new_child) || !may_decline() || sup_.flags.on_demand)
+    return false;
+  const auto checked = sup_.list->parse(request.argument());
+  const auto* const spec = std::get_if<ChildSpec>(&checked);
+  if (spec == nullptr) return false;
+
+  return pass_on(context, *spec, request.term(), then) ||
+         (request.is(Kind::add_child) &&
+          pass_on_with_share(context, *spec, request.argument(), then));
+}
+
+// Beside a legacy member, no view can record a holder other than the owner. So the BEAM that starts
+// the child gets this node's whole share with it.
+bool FallbackStarts::pass_on_with_share(ProcessContext& context, const ChildSpec& child,
+                                        const Term& spec, CallContinuation then) {
+  if (!sup_.manager->fallbacks().reason_to_decline(child).is_atom("no_class")) return false;
+  const auto owners = resolver_.ring_of(sup_);
+  const auto beam = std::ranges::find_if(peers_.connected, [&](const auto& each) {
+    return can_be_fallback(peers_, each.first, sup_.name) && owners->has(each.first);
+  });
+  if (beam == peers_.connected.end()) return false;
+
+  const std::string missing = without_class({child}, [](const ChildSpec&) { return false; });
+  context.call(
+      tuple(sup_.name, beam->first), tuple(atom("add_child_here"), spec), {kChangeTimeout},
+      [=, this, then = std::move(then)](ProcessContext& own, const CallResult& answer) {
+        if (answer.ok && read_start_answer(answer.value).kind == StartAnswer::Kind::started)
+          resolver_.set_lacking(own, sup_, missing);
+        then(own, answer);
+      });
+  return true;
+}
+
+bool FallbackStarts::pass_on(ProcessContext& context, const ChildSpec& spec, const Term& request,
+                             CallContinuation then) {
+  const Term reason = sup_.manager->fallbacks().reason_to_decline(spec);
   if (reason.is_nil()) return false;
   ask_about(context, spec);
 
@@ -119,8 +166,7 @@ bool FallbackStarts::delegate(ProcessContext& context, const ChildSpec& spec, co
 // ---- servers on demand -----------------------------------------------------------------------
 
 std::vector<Term> FallbackStarts::beams() const {
-  return sup_.manager && sup_.manager->fallbacks().may_decline() ? fallbacks()
-                                                                 : std::vector<Term>();
+  return may_decline() ? fallbacks() : std::vector<Term>();
 }
 
 void FallbackStarts::mark_takeover(ProcessContext& context, const Term& record,
@@ -133,14 +179,12 @@ void FallbackStarts::mark_takeover(ProcessContext& context, const Term& record,
   const std::vector<Term> unasked = fallbacks_where(spec, HasModule::unknown);
   if (unasked.empty()) return then(context, record);
 
-  const Term &module = sup_.flags.on_demand->module, &node = unasked.front();
-  context.erpc(node, atom("code"), atom("ensure_loaded"), {module}, kModuleAnswer,
-               [=, this](ProcessContext& own, const CallResult& answer) {
-                 // A takeover refuses more, so it is the safe guess.
-                 if (!answer.ok) return then(own, parsed->as_takeover());
-                 note_answer(module, node, answer);
-                 mark_takeover(own, record, then);
-               });
+  ask(context, sup_.flags.on_demand->module, unasked.front(), kModuleAnswer,
+      [=, this](ProcessContext& own, const CallResult& answer) {
+        // A takeover refuses more, so it is the safe guess.
+        if (answer.ok) mark_takeover(own, record, then);
+        else then(own, parsed->as_takeover());
+      });
 }
 
 void FallbackStarts::note_refusal(const Term& id, const Term& reason, Instant now) {

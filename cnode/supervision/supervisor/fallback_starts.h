@@ -1,5 +1,6 @@
 // FallbackStarts: has a BEAM member start the children that this C node declines
-// (placement/manager/fallbacks.h).
+// (placement/manager/fallbacks.h). supervision/member/join_check.h decides whether the node keeps
+// its share at all.
 //
 // The owner records the BEAM as the holder, and then passes the request on as
 // {fall_back, Request, Owner, View, Reason}. Only the BEAMs know which modules they have, so they
@@ -16,7 +17,9 @@
 
 #include "cluster/member/peers.h"
 #include "placement/membership/view_driver.h"
+#include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
+#include "supervision/supervisor/sup_request.h"
 
 namespace supervisorring {
 
@@ -27,8 +30,9 @@ bool all_know_fallbacks(const Peers&);
 
 class FallbackStarts {
  public:
-  FallbackStarts(const Peers& peers, ViewDriver& views, SupervisorState& sup)
-      : peers_(peers), views_(views), sup_(sup) {}
+  FallbackStarts(const Peers& peers, ViewDriver& views, OwnerResolver& resolver,
+                 SupervisorState& sup)
+      : peers_(peers), views_(views), resolver_(resolver), sup_(sup) {}
 
   // ---- on the owner -----------------------------------------------------------------------------
   void ask_about(ProcessContext&, const ChildSpec&);
@@ -36,9 +40,10 @@ class FallbackStarts {
   void ask_again(ProcessContext&);
   // Tells whether a BEAM that may own the child is known to have its module.
   bool has_fallback(const ChildSpec&) const;
-  // `request` starts the child. Returns false if that is to happen here. Otherwise `then` gets the
-  // BEAM's answer, or the failure `noconnection` if the request should be repeated.
-  bool delegate(ProcessContext&, const ChildSpec&, const Term& request, CallContinuation then);
+  // These return false if the child is to start here. Otherwise `then` gets the BEAM's answer, or
+  // the failure `noconnection` if the request should be repeated.
+  bool delegate(ProcessContext&, const ChildSpec&, CallContinuation then);
+  bool delegate(ProcessContext&, const SupRequest& new_child, const CallContinuation& then);
 
   // ---- servers on demand, on their owner --------------------------------------------------------
   // Returns the BEAM members that may own children. There are none for a member that is a BEAM.
@@ -66,13 +71,19 @@ class FallbackStarts {
  private:
   enum class HasModule : std::uint8_t { no, unknown, yes };
 
+  bool may_decline() const { return sup_.manager && sup_.manager->fallbacks().may_decline(); }
+  bool pass_on(ProcessContext&, const ChildSpec&, const Term& request, CallContinuation then);
+  bool pass_on_with_share(ProcessContext&, const ChildSpec&, const Term& spec,
+                          CallContinuation then);
   std::vector<Term> fallbacks() const;
   std::vector<Term> fallbacks_where(const ChildSpec&, HasModule) const;
-  void ask(ProcessContext&, const Term& module);
-  void note_answer(const Term& module, const Term& node, const CallResult&);
+  void ask_all(ProcessContext&, const Term& module);
+  void ask(ProcessContext&, const Term& module, const Term& node, Duration timeout,
+           CallContinuation then);
 
   const Peers& peers_;
   ViewDriver& views_;
+  OwnerResolver& resolver_;
   SupervisorState& sup_;
   std::unordered_map<Term, std::map<Term, HasModule, Precedes>> modules_;  // by module, by node
   Term unfit_;  // the reason for which the class cannot stand for the module, or []

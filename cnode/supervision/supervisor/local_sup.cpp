@@ -6,12 +6,10 @@
 #include "cluster/gossip/partition.h"
 #include "cluster/member/shared_terms.h"
 #include "otp/supervisor/lost_child.h"
-#include "otp/supervisor/start_answer.h"
 #include "otp/supervisor/start_attempt.h"
 #include "otp/term/failure_summary.h"
 #include "otp/term/reason_text.h"
 #include "otp/util/overloaded.h"
-#include "supervision/member/join_check.h"
 #include "supervision/servers/activator.h"
 #include "supervision/servers/message_editor.h"
 #include "supervision/supervisor/change_request.h"
@@ -624,7 +622,6 @@ void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& 
   auto checked = sup_->list->parse(spec);
   auto* const valid = std::get_if<ChildSpec>(&checked);
   const SharedSpec parsed = valid ? SharedSpec(std::move(*valid)) : SharedSpec();
-  if (parsed && add_on_beam(context, from, spec, *parsed)) return;
   const Term* const id = id_in(spec);
   const bool was_there = id && sup_->local->find(*id);
   const bool is_new = id && !was_there && !sup_->list->keeps(*id);
@@ -640,29 +637,6 @@ void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& 
   carry_out(context, {std::move(start), asked_by::Code{started, from[1]}});
   if (is_new && !added->is_started() && sup_->local->find(*id) && sup_->list->adds_while_starting())
     added->keep(context);
-}
-
-// This serves where no fallback does, as beside a member of release 0.7. A child that has no C++
-// class here is started by a BEAM that may own it. Its supervisor's other children then go there
-// too.
-bool LocalSup::add_on_beam(ProcessContext& context, const Term& from, const Term& spec,
-                           const ChildSpec& child) {
-  if (parts_.settings.host->kind() != MemberKind::native) return false;
-  if (has_class_for(parts_.workers, child)) return false;
-  const auto owners = parts_.resolver.ring_of(*sup_);
-  const auto beam = std::ranges::find_if(parts_.peers.connected, [&](const auto& each) {
-    return each.second.is_beam() && each.second.hello->runs(sup_->name) && owners->has(each.first);
-  });
-  if (beam == parts_.peers.connected.end()) return false;
-  context.call(
-      tuple(sup_->name, beam->first), tuple(atom("add_child_here"), spec), {kChangeTimeout},
-      [this, from, lacks = without_class({child}, [](const auto&) { return false; })](
-          ProcessContext& own, const CallResult& answer) {
-        if (answer.ok && read_start_answer(answer.value).kind == StartAnswer::Kind::started)
-          parts_.resolver.set_lacking(own, *sup_, lacks);
-        own.answer(from, answer);
-      });
-  return true;
 }
 
 // What the list says of a child that runs here. One that does not move when a member joins is
@@ -736,30 +710,21 @@ void LocalSup::call(ProcessContext& context, const Term& request, Answer then) {
 // ---- children that their owner declines ------------------------------------------------------
 
 bool LocalSup::delegate(ProcessContext& context, const MgrStart& start) {
-  if (!sup_->manager || !sup_->manager->fallbacks().may_decline()) return false;
   const auto answered = [this, id = start.spec->id](ProcessContext& own, const CallResult& result) {
     to_manager(own, [id, result](ChildManager& manager, Instant now) {
       if (!result.ok) manager.starts().store_refused(id);
       manager.start_done(id, result.ok ? result.value : error_answer(result.value), now);
     });
   };
-  return fallback_starts_.delegate(context, *start.spec,
-                                   tuple(atom("start_child"), to_wire(*start.spec)), answered);
+  return fallback_starts_.delegate(context, *start.spec, answered);
 }
 
 bool LocalSup::delegate(ProcessContext& context, const Call& call) {
-  if (!call.request.is(Kind::add_child, Kind::start_new_child) || sup_->flags.on_demand ||
-      !sup_->manager || !sup_->manager->fallbacks().may_decline() || is_in_minority())
-    return false;
-  const auto checked = sup_->list->parse(call.request.argument());
-  const auto* const spec = std::get_if<ChildSpec>(&checked);
-
   const auto answered = [this, caller = call.caller](ProcessContext& own,
                                                      const CallResult& result) {
     answer(own, caller, {.value = answer_of_member(result, true)});
   };
-  return spec != nullptr &&
-         fallback_starts_.delegate(context, *spec, call.request.term(), answered);
+  return !is_in_minority() && fallback_starts_.delegate(context, call.request, answered);
 }
 
 void LocalSup::start_for_owner(ProcessContext& context, const Call& call) {

@@ -131,7 +131,6 @@ class LocalSup : public Process {
   void delete_child(ProcessContext&, const Call&);
   bool is_in_minority() const;
   void add_child(ProcessContext&, const Term& from, const Term& spec);
-  bool add_on_beam(ProcessContext&, const Term& from, const Term& spec, const ChildSpec&);
   std::pair<Term, SharedSpec> to_keep(const Term& spec, const SharedSpec& parsed) const;
 
   bool releases_faults(const SupRequest&) const;
@@ -179,7 +178,7 @@ class LocalSup : public Process {
   std::uint64_t changes_told_ = 0;               // of the table, to the child manager
   std::optional<Instant> timer_at_;
 
-  FallbackStarts fallback_starts_{parts_.peers, parts_.views, *sup_};
+  FallbackStarts fallback_starts_{parts_.peers, parts_.views, parts_.resolver, *sup_};
   std::unique_ptr<ChildHost> host_;
   std::unique_ptr<Instances> instances_;
   std::unique_ptr<Activator> activator_;

@@ -45,7 +45,7 @@ class Game : public GenServer {
       return reply(atom("true"));
     }
     if (request.is_tagged("set", 2)) value_ = request[1];
-    else context().checkpoint();
+    else checkpoint();
     return reply(atom("ok"));
   }
   std::optional<Term> save_state() override { return value_; }

@@ -36,6 +36,23 @@ TEST(JoinCheck, NamesTheFirstClassesThatAreMissingAndCountsTheRest) {
   EXPECT_NE(verdict.error().find("3 more"), std::string::npos);
 }
 
+TEST(JoinCheck, ABeamRunsWhatHasNoClassUnlessNoneCan) {
+  const Shortfall ported{.has_some_class = true, .has_fallback = true, .runs_on_beam = true};
+  const auto share_with = [&](bool Shortfall::*fact, bool value) {
+    Shortfall changed = ported;
+    changed.*fact = value;
+    return share_of(changed);
+  };
+
+  EXPECT_EQ(share_of(ported), Share::partial);
+  EXPECT_EQ(share_with(&Shortfall::has_some_class, false), Share::none);
+  EXPECT_EQ(share_with(&Shortfall::has_fallback, false), Share::none);
+  EXPECT_EQ(share_with(&Shortfall::holds_stranded_child, true), Share::none);
+  EXPECT_EQ(share_of({.has_share = true, .has_fallback = true}), Share::partial);
+  EXPECT_EQ(share_of({.has_some_class = true}), Share::impossible);
+  EXPECT_EQ(share_of({.runs_on_beam = true, .runs_on_legacy = true}), Share::impossible);
+}
+
 TEST(JoinCheck, ReadsALegacyManagersState) {
   const auto state =
       read_manager_state(T("#{sup_ref => s, child_specs => [{a,{m,f,[]},permanent,1,worker,[m]}, "

@@ -12,6 +12,8 @@
 -define(FIRST_PAUSE_MS, 10).
 -define(LONGEST_PAUSE_MS, 100).
 -define(RECHECK_MS, 1000).
+%% A node that starts alone may yet find a cluster, as it does with libcluster.
+-define(DISCOVERY_MS, 30000).
 -define(LOAD_PAUSE_MS, 50).
 
 -type need() :: {server, module()} | {child, module(), [supervisorring:id()]}.
@@ -36,7 +38,8 @@ start(Sup, Flags) ->
                           unknown -> await_classes(Monitor), missing_server(Sup, Flags);
                           _ -> Server
                       end,
-            await_children(Sup, Missing, Monitor, ?FIRST_PAUSE_MS)
+            Discovery = supervisorring_deadline:from_timeout(?DISCOVERY_MS),
+            await_children(Sup, Missing, Monitor, Discovery, ?FIRST_PAUSE_MS)
         catch
             _:_SupervisorOrApplicationHasStopped -> ok
         end
@@ -75,8 +78,9 @@ missing_server(Sup, #{on_demand := Module}) ->
 missing_server(_Sup, _Flags) ->
     [].
 
--spec await_children(supervisorring:sup(), [need()], reference(), Ms :: pos_integer()) -> ok.
-await_children(Sup, Missing, Monitor, Ms) ->
+-spec await_children(supervisorring:sup(), [need()], reference(),
+                     supervisorring_deadline:t(), Ms :: pos_integer()) -> ok.
+await_children(Sup, Missing, Monitor, Discovery, Ms) ->
     pause(Monitor, Ms),
     case Missing of
         [] -> ok;
@@ -85,7 +89,15 @@ await_children(Sup, Missing, Monitor, Ms) ->
 
     case supervisorring_inputs:request(needed_modules, [Sup]) of
         wait ->
-            await_children(Sup, Missing, Monitor, min(2 * Ms, ?LONGEST_PAUSE_MS));
+            await_children(Sup, Missing, Monitor, Discovery, min(2 * Ms, ?LONGEST_PAUSE_MS));
+        alone ->
+            case supervisorring_deadline:left(Discovery) of
+                0 -> await_code(Sup, Missing, Monitor);
+                _ ->
+                    Still = [Need || Need <- Missing, is_missing(Sup, Need)],
+                    report(Sup, Still),
+                    await_children(Sup, Still, Monitor, Discovery, min(2 * Ms, ?RECHECK_MS))
+            end;
         Needed ->
             Children = [{child, Module, Ids} || {Module, Ids} <- Needed,
                                                 is_missing(Sup, {child, Module, Ids})],
@@ -106,7 +118,7 @@ await_code(Sup, Missing, Monitor) ->
     Current = [with_current_ids(Need, Needed) || Need <- Missing],
     await_code(Sup, [Need || Need <- Current, is_missing(Sup, Need)], Monitor).
 
--spec with_current_ids(need(), wait | [{module(), [supervisorring:id()]}]) -> need().
+-spec with_current_ids(need(), wait | alone | [{module(), [supervisorring:id()]}]) -> need().
 with_current_ids({child, Module, _Ids}, Needed) when is_list(Needed) ->
     {child, Module, proplists:get_value(Module, Needed, [])};
 with_current_ids(Need, _Needed) ->

@@ -17,8 +17,13 @@ bool knows_children(const SupervisorState& sup) {
 }
 
 Term needed_modules(SupervisorState* sup, const WorkerRegistry& workers) {
-  if (sup != nullptr) sup->is_checking_code = true;
-  if (sup == nullptr || !knows_children(*sup)) return atom("wait");
+  if (sup == nullptr) return atom("wait");
+  if (sup->code_check == CodeCheck::not_begun) sup->code_check = CodeCheck::bars_readiness;
+  if (!knows_children(*sup)) return atom("wait");
+  if (sup->manager->holders().others().empty()) {
+    sup->code_check = CodeCheck::passed;
+    return atom("alone");
+  }
 
   std::map<Term, std::vector<Term>, Precedes> samples;
   for (const SharedSpecs& specs : {sup->static_children.specs(), sup->list->children()})
@@ -38,7 +43,8 @@ Term needed_modules(SupervisorState* sup, const WorkerRegistry& workers) {
 }  // namespace
 
 bool awaits_code_check(const SupervisorState& sup) {
-  return sup.is_checking_code && knows_children(sup) && !sup.manager->holders().others().empty();
+  return sup.code_check == CodeCheck::bars_readiness && knows_children(sup) &&
+         !sup.manager->holders().others().empty();
 }
 
 void define_missing_code(Node& node, const Supervisors& supervisors, OwnerResolver& resolver,
@@ -56,7 +62,7 @@ void define_missing_code(Node& node, const Supervisors& supervisors, OwnerResolv
         if (SupervisorState* const sup = supervisors.find(arguments[0])) {
           const Term& modules = arguments[1];
           sup->missing_code = modules;
-          sup->is_checking_code = false;
+          sup->code_check = CodeCheck::passed;
           resolver.set_lacking(context, *sup, modules.is_nil() ? "" : to_text(modules, 200));
         }
         done(atom("ok"));

@@ -3,7 +3,8 @@
 // members. erl/supervisor/supervisorring_module_check.erl calls them.
 //
 //   needed_modules(Sup)         returns [{Module, Ids}] for the modules without a C++ class here,
-//                               with some children of each, or `wait` until those are known
+//                               with some children of each, `wait` until those are known, or
+//                               `alone` while no other member runs the supervisor
 //   missing_code(Sup, Modules)  records the missing ones, if the supervisor is known
 #pragma once
 

@@ -29,6 +29,7 @@ namespace supervisorring {
 class LocalSup;
 
 enum class SupervisorPhase : std::uint8_t { reading, running, restarting, down };
+enum class CodeCheck : std::uint8_t { not_begun, bars_readiness, passed };
 
 struct SupervisorState {
   SupervisorDefinition definition;
@@ -82,7 +83,7 @@ struct SupervisorState {
 
   // Beside a BEAM: the modules that it lacks for the children (api/health/missing_code.h).
   Term missing_code;
-  bool is_checking_code = false;
+  CodeCheck code_check = CodeCheck::not_begun;
   // Beside a BEAM: the supervisor's top process there has ended, so what runs here for it will end.
   bool gone = false;
   // Beside a BEAM: start_link waits there for the first children, at most until then.

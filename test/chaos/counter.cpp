@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "shop.h"
+
 using namespace supervisorring;
 
 struct Count {
@@ -50,8 +52,11 @@ class Crashes : public GenServer {
 SUPERVISORRING_WORKERS(registry) {
   const char* const variable = std::getenv("CHAOS_CLASS");  // NOLINT(concurrency-mt-unsafe)
   const std::string_view kind = variable != nullptr ? variable : "sound";
+  const std::string_view flaw = kind.substr(kind.find('_') + 1);
 
-  if (kind == "outdated") registry.add<Outdated>("Elixir.Counter");
+  if (kind.starts_with("release_")) chaos::add_release(registry, flaw);
+  else if (kind.starts_with("canary_")) chaos::add_canary(registry, flaw);
+  else if (kind == "outdated") registry.add<Outdated>("Elixir.Counter");
   else if (kind == "refuses") registry.add<Refuses>("Elixir.Counter");
   else if (kind == "crashes") registry.add<Crashes>("Elixir.Counter");
   else registry.add<Sound>(kind == "missing" ? "Elixir.Countr" : "Elixir.Counter");

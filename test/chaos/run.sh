@@ -116,6 +116,7 @@ case ${1:-} in
       exit
     fi
     if [ "${CLASS:-}" = newcomers ]; then
+      require_store chaos
       workers=$(compile_workers "$built" counter)
       cli newcomers "$built" "$workers"
       exit

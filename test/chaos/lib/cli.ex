@@ -27,11 +27,12 @@ defmodule Chaos.CLI do
 
   def main([class, checkout, workers]) when is_map_key(@classes, class) do
     build = %{checkout: checkout, workers: workers}
-    choose("STORE", [:embedded])
+    stores = if class == "newcomers", do: [:embedded, :postgres], else: [:embedded]
+    [store | _] = choose("STORE", stores)
     events = choose("EVENTS", part(class, Plan).events())
 
     seeds()
-    |> Enum.map(&part(class, Plan).draw(&1, events))
+    |> Enum.map(&Map.put(part(class, Plan).draw(&1, events), :store, store))
     |> run_all(build, build, &run_class(class, &1))
     |> finish()
   end

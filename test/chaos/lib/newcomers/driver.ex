@@ -1,10 +1,10 @@
 defmodule Chaos.Newcomers.Driver do
   @moduledoc """
   Executes one plan of the class `newcomers`. In each round a newcomer arrives under traffic, meets
-  its fate, and goes. The residents have to serve after each of those steps.
+  its fate, and goes. The residents have to serve after each of those steps. The releases follow.
   """
-  alias Chaos.{Await, Cluster, Journal, Member, Network}
-  alias Chaos.Newcomers.{App, Callers, Nodes, Plan}
+  alias Chaos.{Await, Cluster, Database, Journal, Member, Network}
+  alias Chaos.Newcomers.{App, Callers, Nodes, Plan, Releases}
 
   @limit_ms 40_000
   # A newcomer that has logged a problem and is not ready by then counts as refused.
@@ -13,12 +13,15 @@ defmodule Chaos.Newcomers.Driver do
   def main do
     plan = "plan" |> File.read!() |> :erlang.binary_to_term() |> Map.put(:began, Journal.now())
     Journal.record(:plan, plan: plan)
-    Network.create(plan.residents ++ Enum.map(plan.rounds, & &1.member))
+    Network.create(Plan.members(plan))
     App.compile(plan.build.checkout)
+    if plan.store == :postgres, do: Database.start()
 
-    for member <- plan.residents, do: Nodes.start(plan, member, :none)
+    for member <- plan.residents, do: Nodes.start(plan, member, {:release, :sound})
     await_ring(plan, plan.residents)
     for {round, number} <- Enum.with_index(plan.rounds, 1), do: play(plan, round, number * 100_000)
+    Journal.record(:rounds_end, [])
+    Releases.play(plan)
   catch
     :stalled -> for m <- Member.names(), Cluster.running?(m), do: Chaos.Driver.save_status(m)
   end
@@ -90,7 +93,8 @@ defmodule Chaos.Newcomers.Driver do
       else: Network.signal([member], "STOP")
 
     await_ring(plan, plan.residents)
-    call_all(hd(plan.residents), :get)
+    # With PostgreSQL, a newcomer that goes on under `keep_all` keeps its children.
+    unless plan.store == :postgres, do: call_all(hd(plan.residents), :get)
     Process.sleep(2000)
 
     if fate == :cut, do: Network.heal(), else: Network.signal([member], "CONT")

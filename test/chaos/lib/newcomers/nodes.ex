@@ -1,6 +1,6 @@
 defmodule Chaos.Newcomers.Nodes do
   @moduledoc "Starts the members of the class `newcomers` as the README does, but for one mistake."
-  alias Chaos.{Cluster, Member, Readme}
+  alias Chaos.{Cluster, Database, Member, Readme}
   alias Chaos.Newcomers.App
 
   def start(plan, member, mistake) do
@@ -9,8 +9,17 @@ defmodule Chaos.Newcomers.Nodes do
     Cluster.launch(plan, member, command.(plan, member, mistake))
   end
 
-  defp beam(plan, member, mistake) do
-    settings = apply_mistake([data_dir: "data/#{member}"] ++ configuration(plan), mistake)
+  defp beam(plan, member, {:release, flaw}) do
+    workers = if flaw == :no_library, do: :none, else: {:workers, [plan.build.workers]}
+    modules = if flaw == :no_module, do: without_shop_modules(), else: modules()
+    ["CHAOS_CLASS=release_#{flaw}" | beam(plan, member, workers, modules)]
+  end
+
+  defp beam(plan, member, mistake), do: beam(plan, member, mistake, modules())
+
+  defp beam(plan, member, mistake, modules) do
+    settings = [data_dir: "data/#{member}"] ++ store(plan, member) ++ configuration(plan)
+    settings = apply_mistake(settings, mistake)
     supervisors = Map.get(plan, :supervisors, [{Counters, App.ids()}])
     File.write!("data/#{member}.boot", :erlang.term_to_binary({settings, supervisors}))
     File.touch!("dns/#{Member.node_name(member)}")
@@ -19,12 +28,25 @@ defmodule Chaos.Newcomers.Nodes do
       "ebin",
       "#{plan.build.checkout}/_build/default/lib/supervisorring/ebin",
       "#{:code.lib_dir(:elixir)}/ebin",
-      Path.dirname(:code.which(App))
+      modules
     ]
 
     ~w(erl -noinput -name #{Member.node_name(member)} -start_epmd false +S 2 +SDio 2
        -s #{App} boot -pz) ++ paths
   end
+
+  defp modules, do: Path.dirname(:code.which(App))
+
+  defp without_shop_modules do
+    File.cp_r!(modules(), "incomplete")
+    for name <- ~w(Till Room), do: File.rm!("incomplete/Elixir.Chaos.Newcomers.#{name}.beam")
+    "incomplete"
+  end
+
+  defp store(%{store: :postgres}, member),
+    do: [store: Database.url("#{Member.gateway(member)}:5432")]
+
+  defp store(_plan, _member), do: []
 
   defp configuration(%{configuration: :defaults}), do: [join: :connected]
 
@@ -42,17 +64,15 @@ defmodule Chaos.Newcomers.Nodes do
     flags = [
       name: Member.node_name(member),
       data_dir: "data/#{member}",
-      join: Member.node_name(hd(plan.residents)),
+      join: Member.node_name(Enum.find(plan.residents ++ Member.names(), &Cluster.running?/1)),
       workers: plan.build.workers
     ]
 
     supervisors =
       for name <- Map.get(plan, :c_supervisors, [Counters]), do: {:supervisor, inspect(name)}
 
-    [
-      "#{plan.build.checkout}/priv/ringnode",
-      "run" | OptionParser.to_argv(apply_mistake(flags ++ supervisors, mistake))
-    ]
+    flags = apply_mistake(flags ++ store(plan, member) ++ supervisors, mistake)
+    ["#{plan.build.checkout}/priv/ringnode", "run" | OptionParser.to_argv(flags)]
   end
 
   defp apply_mistake(settings, :none), do: settings

@@ -4,7 +4,8 @@ defmodule Chaos.Newcomers.Plan do
   one resident and with three.
 
   In each round one newcomer makes one *mistake*, and meets one *fate*. A mistake changes a
-  setting of a BEAM or a flag of a C node, or chooses a class of `counter.cpp`.
+  setting of a BEAM or a flag of a C node, or chooses a class of `counter.cpp`. Then come two
+  canaries and a rolling deploy, in any order, and each release has one *flaw*.
   """
 
   @rounds 4
@@ -88,22 +89,52 @@ defmodule Chaos.Newcomers.Plan do
   # With these, a node ends its own children.
   @lossy [class: :crashes, leave_timeout: "0s", leave_timeout_ms: 0, lease_ms: 0, tick_time: 4]
 
-  def events, do: [:stop, :visit, :cut, :pause, :disconnect, :ran_alone]
+  @fates [:stop, :visit, :cut, :pause, :disconnect, :ran_alone]
+  @deploy_flaws [:sound, :no_library, :no_module, :added_field]
+  @canary_flaws [:saves_nothing, :lacks_field, :lacks_request, :setup_throws, :no_class, :full_disk]
+  # That is more than one message between members can carry.
+  @large_index 70_000_000
+
+  def events, do: @fates ++ @deploy_flaws ++ @canary_flaws
 
   def draw(seed, events) do
     :rand.seed(:exsss, seed)
+
+    draw = fn known, count ->
+      choices = Enum.filter(events, &(&1 in known))
+      for number <- 1..count, choices != [], do: {number, choices}
+    end
+
+    rounds = for {number, fates} <- draw.(@fates, @rounds), do: draw_round(number, fates)
+
+    deploys =
+      for {_, flaws} <- draw.(@deploy_flaws, 1),
+          do: %{flaw: Enum.random(flaws), names: ~w(h i j k l m)a}
+
+    canaries =
+      for {number, flaws} <- draw.(@canary_flaws, 2),
+          do: %{flaw: Enum.random(flaws), canary: Enum.at([:y, :z], number - 1)}
 
     %{
       seed: seed,
       configuration: Enum.at([:readme, :defaults], rem(seed, 2)),
       residents: Enum.at([[:e, :f, :g], [:e]], rem(div(seed, 2), 2)),
-      rounds: for(number <- 1..@rounds, do: draw_round(number, Enum.random(events)))
+      rounds: rounds,
+      releases: Enum.shuffle(deploys ++ canaries),
+      index_bytes: Enum.random([1000, 1000, @large_index])
     }
   end
 
   def title(plan) do
-    rounds = Enum.map_join(plan.rounds, ", ", &"#{&1.member} #{inspect(&1.mistake)} #{&1.fate}")
-    "newcomers seed #{plan.seed} (#{plan.configuration}, #{length(plan.residents)}): #{rounds}"
+    rounds = Enum.map(plan.rounds, &"#{&1.member} #{inspect(&1.mistake)} #{&1.fate}")
+    steps = Enum.join(rounds ++ Enum.map(plan.releases, & &1.flaw), ", ")
+    ring = "#{plan.configuration}, #{length(plan.residents)}, #{plan.store}"
+    "newcomers seed #{plan.seed} (#{ring}): #{steps}"
+  end
+
+  def members(plan) do
+    released = Enum.flat_map(plan.releases, &(&1[:names] || [&1.canary]))
+    plan.residents ++ Enum.map(plan.rounds, & &1.member) ++ released
   end
 
   @doc "Tells whether the children that have moved to the newcomer may lose their states."
@@ -111,7 +142,8 @@ defmodule Chaos.Newcomers.Plan do
 
   # The names of the BEAMs sort before those of the residents. A C node is never alone, since it has
   # its supervisor from the ring.
-  defp draw_round(number, fate) do
+  defp draw_round(number, fates) do
+    fate = Enum.random(fates)
     beam = Enum.at([:a, :b, :c, :d], number - 1)
     c_node = Enum.at([:u, :v, :w, :x], number - 1)
 

@@ -1,0 +1,185 @@
+defmodule Chaos.Newcomers.Releases do
+  @moduledoc """
+  Rolls flawed releases out under traffic, and back. Like a platform, it goes by readiness alone,
+  and takes a member out of the traffic before it stops it.
+  """
+  alias Chaos.{Await, Cluster, Journal, Machine, Member, Network}
+  alias Chaos.Newcomers.{App, Nodes, Shop}
+
+  @limit_ms 40_000
+  # A node that has said why it is not ready, and stays so for this long, halts the rollout.
+  @patience_us 3_000_000
+  @callers 6
+
+  def play(%{releases: []}), do: :ok
+
+  def play(plan) do
+    for member <- plan.residents, child <- Shop.tree() do
+      {:ok, _} = Cluster.call(member, Supervisor, :start_child, [App, child], @limit_ms)
+    end
+
+    for member <- plan.residents, do: await_ready(plan, member)
+    :ok = Cluster.call(hd(plan.residents), Shop, :open, [plan.index_bytes], @limit_ms)
+    serve(plan.residents, Shop.counters())
+    for counter <- Shop.counters(), do: increment(counter, :none)
+
+    for {release, number} <- Enum.with_index(plan.releases, 1), do: play(plan, release, number)
+  end
+
+  defp play(plan, release, number) do
+    Journal.record(:release, release: release)
+    callers = for _ <- 1..@callers, do: Task.async(fn -> call_until_told(release.flaw, []) end)
+
+    # New ids are born on the new release, after it has met the old ones.
+    try_out = fn ->
+      audit()
+      serve(members(), counters() ++ Shop.tills((100 * number)..(100 * number + 11)))
+      for counter <- Enum.take(counters(), -12), do: increment(counter, release.flaw)
+      Process.sleep(1000)
+    end
+
+    roll_out(plan, release, try_out)
+
+    for caller <- callers, do: send(caller.pid, :stop)
+    refused = callers |> Task.await_many(@limit_ms) |> Enum.concat()
+    for {counter, key} <- refused, do: increment(counter, :none, key)
+    settle(plan)
+  end
+
+  defp roll_out(plan, %{canary: member, flaw: flaw}, try_out) do
+    Nodes.start(Map.put(plan, :c_supervisors, [Tills]), member, {:class, "canary_#{flaw}"})
+    gets_ready?(plan, member)
+    if flaw == :full_disk, do: Machine.set(member, is_full: 1)
+    try_out.()
+
+    Machine.set(member, is_full: 0)
+    stop(member)
+  end
+
+  defp roll_out(plan, %{flaw: flaw, names: names}, try_out) do
+    old = members()
+    {upgrades, rollbacks} = Enum.split(names, length(old))
+
+    halted =
+      Enum.find_value(Enum.zip(old, upgrades), fn {member, successor} ->
+        unless replace(plan, member, successor, flaw), do: successor
+      end)
+
+    try_out.()
+    if halted, do: stop(halted)
+
+    for {member, successor} <- Enum.zip(members() -- old, rollbacks),
+        do: replace(plan, member, successor, :sound) || await_ready(plan, successor)
+  end
+
+  # Returns false if the successor does not get ready.
+  defp replace(plan, member, successor, flaw) do
+    link_rooms()
+    supervisors = [{Counters, App.ids()} | Shop.tree()]
+    Nodes.start(Map.put(plan, :supervisors, supervisors), successor, {:release, flaw})
+
+    with true <- gets_ready?(plan, successor) do
+      serve((members() -- [member]) ++ [successor], counters())
+      link_rooms()
+      stop(member)
+      true
+    end
+  end
+
+  defp gets_ready?(plan, member) do
+    began = Journal.now()
+
+    Await.within(@limit_ms, "#{member} gets ready or says why not", fn ->
+      is_late = Journal.now() > began + @patience_us
+
+      cond do
+        has_joined?(member) and Cluster.command(plan.build, member, ["ready"]) == :ok -> {:ok, true}
+        is_late and File.read!("#{member}.log") =~ ~r/no such module|C\+\+ class/ -> {:ok, false}
+        true -> Cluster.status(member)
+      end
+    end)
+  end
+
+  # Under the default policy, a node is ready by itself until it has found the others.
+  defp has_joined?(member) do
+    with %{up: up, supervisors: supervisors} <- Cluster.status(member) do
+      has_booted? = Enum.any?(supervisors, &(&1.name == Rooms)) or not Member.beam?(member)
+      has_booted? and Member.node_name(hd(members())) in up
+    else
+      _ -> false
+    end
+  end
+
+  defp await_ready(plan, member) do
+    Await.within(@limit_ms, "#{member} is ready", fn ->
+      Cluster.command(plan.build, member, ["ready"])
+    end)
+  end
+
+  defp stop(member) do
+    Network.terminate([member])
+    Await.exited([member], @limit_ms)
+  end
+
+  # A room that is gone shows in the audit.
+  defp link_rooms, do: Cluster.call(hd(members()), Shop, :link_rooms, [], @limit_ms)
+
+  defp audit do
+    Await.within(@limit_ms, "all counters answer", fn ->
+      counters = counters()
+
+      with [_ | _] = replies <- call(:call_all, [counters, :audit]),
+           audits = Enum.zip(counters, replies),
+           [] <- Enum.reject(audits, &match?({_, {_value, _rows, _echoes}}, &1)),
+           do: {:ok, audits}
+    end)
+  end
+
+  defp settle(plan) do
+    for member <- members(), do: await_ready(plan, member)
+
+    audits =
+      Await.within(@limit_ms, "each increment has its row, and its timer has fired once", fn ->
+        audits = audit()
+
+        with [] <- Enum.reject(audits, &match?({_, {same, same, same}}, &1)), do: {:ok, audits}
+      end)
+
+    for {counter, {value, _, _}} <- audits,
+        do: Journal.record(:audit, counter: counter, value: value)
+
+    Await.within(@limit_ms, "the index has its contents", fn ->
+      with bytes when bytes == plan.index_bytes <- call(:call, [{Indexes, :index}, :size]), do: :ok
+    end)
+  end
+
+  # Returns the calls that a class has refused.
+  defp call_until_told(flaw, refused) do
+    {counter, key} = {Enum.random(counters()), System.unique_integer()}
+    is_refused = match?({:error, {:bad_request, _}}, increment(counter, flaw, key))
+    refused = if is_refused, do: [{counter, key} | refused], else: refused
+
+    receive do
+      :stop -> refused
+    after
+      :rand.uniform(80) -> call_until_told(flaw, refused)
+    end
+  end
+
+  defp increment({supervisor, _id} = counter, flaw, key \\ System.unique_integer()) do
+    options = if supervisor == Rooms, do: [], else: [idempotency_key: key]
+    member = Enum.random(members())
+    reply = Cluster.call(member, Shop, :call, [counter, :increment, options], @limit_ms)
+
+    has_left? = member not in members()
+    Journal.record(:increment, counter: counter, reply: reply, flaw: flaw, has_left?: has_left?)
+    reply
+  end
+
+  defp call(function, arguments),
+    do: Cluster.call(hd(members()), Shop, function, arguments, @limit_ms)
+
+  defp serve(members, counters), do: :persistent_term.put(__MODULE__, {members, counters})
+  defp members, do: elem(:persistent_term.get(__MODULE__), 0)
+  defp counters, do: elem(:persistent_term.get(__MODULE__), 1)
+end

@@ -97,6 +97,32 @@ struct SupervisorState {
     return make_spec_source(definition, handlers, nodes, host, lists);
   }
 
+  // The local supervisor calls these two. REQUIRES for the first: `local` is set.
+  void open_local(LocalSup& process, const Term& pid) {
+    local_process = &process;
+    local_end = SupEndCause::stopped;
+    local_box.open(pid);
+    manager_is_starting = !manager_box.is_open();
+  }
+  void close_local(Instant now) {
+    local_box.close();
+    local_process = nullptr;
+    if (manager) manager->attach(nullptr, now);
+    local.reset();
+  }
+
+  // Only the children that have yet to start stay in `diverged`.
+  std::vector<Term> take_running_diverged() {
+    std::vector<Term> running;
+    std::erase_if(diverged, [&](const Term& id) {
+      const auto child = local->find(id);
+      const bool is_running = child && child->state == Supervisor::ChildState::running;
+      if (is_running) running.push_back(id);
+      return is_running || !child;
+    });
+    return running;
+  }
+
   bool runs() const { return phase == SupervisorPhase::running; }
   // A child on demand is in no list, unless the supervisor had it before it got that flag.
   bool is_unlisted(const Term& id) const { return flags.on_demand && !list->keeps(id); }

@@ -161,10 +161,10 @@ std::unique_ptr<Process> Supervision::global_sup(std::shared_ptr<SupervisorState
 
 std::unique_ptr<Process> Supervision::local_sup(std::shared_ptr<SupervisorState> sup, Term parent) {
   SupervisionState& all = *state_;
-  const LocalSup::Parts parts{all.ring,        all.settings,   all.peers,           all.views,
-                              all.resolver,    all.faults,     all.stores.store,    all.dropped,
-                              all.workers,     all.native,     all.ambiguous_exits, *all.factory,
-                              all.spec_writer, all.dispatcher, all.process_budget};
+  const LocalParts parts{all.ring,        all.settings,   all.peers,           all.views,
+                         all.resolver,    all.faults,     all.stores.store,    all.dropped,
+                         all.workers,     all.native,     all.ambiguous_exits, *all.factory,
+                         all.spec_writer, all.dispatcher, all.process_budget};
   return std::make_unique<LocalSup>(parts, std::move(sup), std::move(parent));
 }
 

@@ -257,14 +257,14 @@ void BeamChildren::proxy_started(ProcessContext& context, StartToken token, cons
   if (!ok) {
     const Term why = result.is_tagged("error", 2) ? result[1] : result;
     const bool taken = why.is_tagged("already_registered", 2);
-    local_.start_answered(context, token,
-                          NativeStartFailed{taken ? tuple(atom("already_started"), why[1]) : why});
+    local_.starts().start_answered(
+        context, token, NativeStartFailed{taken ? tuple(atom("already_started"), why[1]) : why});
     return local_.perform(context);
   }
   NativeStart native = std::move(waiting.mapped());
   native.proxy = result[1];
   if (native.worker.name.is_atom()) proxies_.insert_or_assign(native.worker.name, result[1]);
-  local_.start_here(context, token, std::move(native));
+  local_.starts().start_here(context, token, std::move(native));
   if (!context.is_alive(result[1])) end_proxy(result);
 }
 

@@ -133,7 +133,7 @@ void PortRequests::change_here(ProcessContext& context, const Attempt& change,
   sup->local_box.put(context, [this, sup, change, started](ProcessContext& own) {
     const Term request =
         asked_by_user(parts_.peers, parts_.views.view(), own.node_name(), change.request);
-    sup->local_process->request(own, change.id, request, change.then, started);
+    sup->local_process->requests().request(own, change.id, request, change.then, started);
   });
 }
 

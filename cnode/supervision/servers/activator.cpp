@@ -190,15 +190,16 @@ void Activator::start_server(ProcessContext& context, const Term& id, Answer the
 }
 
 void Activator::request_start(ProcessContext& context, const Term& id, Answer then) {
-  local_.start_server(context, sup_.flags.on_demand->spec_for(id),
-                      [this, then = std::move(then)](ProcessContext& own, const SupReply& reply) {
-                        if (reply.value.is_tagged("ok", 2)) {
-                          sup_.servers->activated();
-                          turns_.note_activation();
-                          passivate_waiting(own);
-                        }
-                        then(own, activation_answer(reply));
-                      });
+  local_.requests().start_server(
+      context, sup_.flags.on_demand->spec_for(id),
+      [this, then = std::move(then)](ProcessContext& own, const SupReply& reply) {
+        if (reply.value.is_tagged("ok", 2)) {
+          sup_.servers->activated();
+          turns_.note_activation();
+          passivate_waiting(own);
+        }
+        then(own, activation_answer(reply));
+      });
 }
 
 std::vector<Term> Activator::delegates_after(const Term& id, const Term& failure) const {

@@ -125,7 +125,8 @@ void MessageEditor::replace_instance(ProcessContext& context, const EditPtr& edi
   const auto view = sup_.local->find(edit->id);
   if (!view) return activate(context, {});
   const Term pid = view->pid;
-  local_.request(context, context.make_ref(), tuple(atom("terminate_child"), edit->id), activate);
+  local_.requests().request(context, context.make_ref(), tuple(atom("terminate_child"), edit->id),
+                            activate);
   if (!pid.is_pid()) return;
   context.log(LogLevel::warning,
               "server " + to_text(edit->id, 200) + " of " + to_text(sup_.name) +

@@ -7,7 +7,7 @@ namespace supervisorring {
 
 void ChildHost::start_native(ProcessContext& context, const SupStart& start, NativeStart native,
                              Role) {
-  local_.start_here(context, start.token, std::move(native));
+  local_.starts().start_here(context, start.token, std::move(native));
 }
 
 std::unique_ptr<ChildHost> HostFactory::children_of(LocalSup& local, const WorkerRegistry&,

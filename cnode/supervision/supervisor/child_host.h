@@ -42,7 +42,7 @@ class ChildHost {
   virtual bool start(ProcessContext&, const SupStart&, Role) { return false; }
   // A child that was not wanted any more is still being started: it has its shutdown time.
   virtual void end_start(StartToken) {}
-  // The child is a C++ object: calls LocalSup::start_here(), at once or when its name is free.
+  // The child is a C++ object: calls LocalStarts::start_here(), at once or when its name is free.
   virtual void start_native(ProcessContext&, const SupStart&, NativeStart, Role);
   // Has the BEAM execute a verb of a handoff (docs/internals/protocol.md).
   virtual void instruct(const Term& /*id*/, const Term& /*ticket*/, const Term& /*verb*/) {}

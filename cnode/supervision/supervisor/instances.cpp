@@ -565,11 +565,11 @@ void Instances::preview(ProcessContext& context, const Candidate& fresh, const P
 
 void Instances::release_stored(ProcessContext& context, const Ticket& ticket, ReleaseKind kind,
                                const ProcessWork& then) {
-  local_.restore(context, ticket.id, Role::candidate,
-                 [=, this](ProcessContext& own, const Result<std::optional<Term>>& state) {
-                   if (!state) return fail(own, ticket, state.error());
-                   release(own, ticket, {*state, kind}, then);
-                 });
+  local_.starts().restore(context, ticket.id, Role::candidate,
+                          [=, this](ProcessContext& own, const Result<std::optional<Term>>& state) {
+                            if (!state) return fail(own, ticket, state.error());
+                            release(own, ticket, {*state, kind}, then);
+                          });
 }
 
 void Instances::release(ProcessContext& context, const Ticket& ticket, child_event::Release how,

@@ -4,6 +4,7 @@
 
 #include "cluster/member/requests.h"
 #include "supervision/member/join_check.h"
+#include "supervision/servers/activator.h"
 #include "supervision/supervisor/child_host.h"
 #include "supervision/supervisor/failing_children.h"
 #include "supervision/supervisor/local_sup.h"
@@ -456,7 +457,7 @@ void ManagerProcess::perform_one(ProcessContext& context, MgrEffect& effect) {
   if (auto* e = std::get_if<MgrStop>(&effect)) return stop(context, e->id);
   if (auto* e = std::get_if<MgrPassivate>(&effect))
     return in_local(context, [what = *e](LocalSup& local, ProcessContext& ctx) {
-      local.passivate(ctx, what.id, what.pid);
+      local.activator().passivate(ctx, what.id, what.pid);
     });
   if (auto* e = std::get_if<handoff::Send>(&effect)) return queue_step(context, *e);
   if (auto* e = std::get_if<handoff::Command>(&effect)) return commands_.push_back(std::move(*e));

@@ -1,0 +1,322 @@
+#include "supervision/supervisor/local_requests.h"
+
+#include "cluster/gossip/partition.h"
+#include "cluster/member/shared_terms.h"
+#include "otp/supervisor/start_attempt.h"
+#include "supervision/servers/activator.h"
+#include "supervision/servers/message_editor.h"
+#include "supervision/supervisor/change_request.h"
+#include "supervision/supervisor/failing_children.h"
+#include "supervision/supervisor/local_sup.h"
+#include "supervision/supervisor/slow_starts.h"
+#include "supervision/timers/dispatcher.h"
+
+namespace supervisorring {
+
+namespace {
+
+// supervisor:which_child/2 of OTP 28.
+Term which_child_of(const Term& children, const Term& id) {
+  for (const Term& child : children.elements())
+    if (child[0] == id) return ok_answer(child);
+  return error_answer(atom("not_found"));
+}
+
+Term minority_refusal(const RingView& ring) {
+  return error_answer(minority_term(ring.nodes(), ring.up()));
+}
+
+}  // namespace
+
+void LocalRequests::request(ProcessContext& context, const Term& tag, const Term& request,
+                            Answer then, const SharedSpec& parsed) {
+  Call call{SupRequest::parse(request), asked_by::Code{std::move(then), tag}};
+  call.request.spec = parsed;
+  accept(context, std::move(call));
+}
+
+void LocalRequests::handle_call(ProcessContext& context, const Term& from, const Term& request) {
+  accept(context, {SupRequest::parse(request), asked_by::Process{from}});
+}
+
+void LocalRequests::start_server(ProcessContext& context, const SharedSpec& spec, Started then) {
+  const CallId id = local_.calls().open(asked_by::Activator{std::move(then)});
+  if (is_in_minority()) return local_.close_call(context, {id, minority_refusal(parts_.ring)});
+  sup_.local->start_child(id, spec, context.time().now);
+  local_.perform(context);
+}
+
+void LocalRequests::accept(ProcessContext& context, Call call) {
+  if (!call.request.need) return dispatch(context, std::move(call));
+  const Need need = *call.request.need;
+  if (need == Need::end || need == Need::entry || suits_any_member(call.request.term()))
+    return route(context, call, need);
+  // Every member receives the id and the spec of a child that starts.
+  const Term failure = atom(call.request.is(Kind::activate) ? "failed" : "error");
+  ask_members_to_decode(context, parts_.ring.up(), call.request.term(),
+                        [=, this](ProcessContext& in, const std::optional<Term>& refusal) {
+                          if (refusal)
+                            local_.answer(in, call.caller, {.value = tuple(failure, *refusal)});
+                          else route(in, call, need);
+                        });
+}
+
+// The call stays here if this member holds the child, or is to start it.
+void LocalRequests::route(ProcessContext& context, const Call& call, Need need) {
+  const auto routed = [this, call](ProcessContext& own, const Route& route) {
+    if (route.kind == Route::Kind::here) {
+      if (releases_faults(call.request)) release_first(own, call);
+      else if (!delegate(own, call)) dispatch(own, call);
+      return local_.perform(own);
+    }
+    if (route.kind == Route::Kind::wait)
+      return local_.answer(own, call.caller, {.value = error_answer(atom("child_server_timeout"))});
+    const bool may_retry = has_next_owner(parts_.peers, parts_.views.view(), route.node);
+    sup_.router.forward(
+        own, parts_.ring, parts_.views, sup_.name, route.node, call.request.routed,
+        [this, caller = call.caller, may_retry](ProcessContext& last, const CallResult& result) {
+          local_.answer(last, caller, {.value = answer_of_member(result, may_retry)});
+        });
+  };
+  sup_.router.route(context, call.request.routed, call.request.id, need, routed);
+}
+
+void LocalRequests::dispatch(ProcessContext& context, Call call) {
+  const SupRequest& request = call.request;
+  if (request.is(Kind::delete_child)) return delete_child(context, call);
+  // Only processes send the requests that OTP's supervisor does not have.
+  if (const auto* const process = std::get_if<asked_by::Process>(&call.caller)) {
+    const Term& from = process->from;
+    if (request.is(Kind::activate)) return local_.activator().activate(context, from, request.id);
+    if (request.is(Kind::activate_for))
+      return local_.activator().activate_for(context, from, request.term());
+    if (request.is(Kind::fall_back)) return start_for_owner(context, call);
+    if (request.is(Kind::edit_messages))
+      return local_.editor().edit(context, from, request.id, request.argument()[1]);
+    if (request.is(Kind::server_load))
+      return context.reply(from, sup_.servers->load_of(request.id, context.time().now));
+    if (request.is(Kind::add_child, Kind::add_child_here) && from.is_tuple(2))
+      return add_child(context, from, request.argument());
+    if (request.is(Kind::start_new_child)) watch_for_slow_start(context, sup_, request.argument());
+  }
+  carry_out(context, std::move(call));
+}
+
+void LocalRequests::carry_out(ProcessContext& context, Call call) {
+  const SupRequest& request = call.request;
+  // A legacy node hands a child over by start_child, with the spec of its own release.
+  if (request.is(Kind::start_child) && !parts_.views.view() && sup_.is_static(request.id) &&
+      sup_.manager)
+    call.request.spec = sup_.manager->names().spec_of(request.id);
+  take_up_failing(context, request);
+  // A child that waits in backoff can be deleted without being terminated first.
+  if (request.is(Kind::delete_child) && sup_.local->awaits_attempt(request.id))
+    terminate_here(context, request.id);
+
+  const auto tag = request_tag(call.caller);
+  const CallId id = local_.calls().open(std::move(call.caller));
+  // The BEAM repeats its open requests to a new port program, which must not start a child twice.
+  const auto begun = tag ? local_.host().begun_before(*tag, id) : ChildHost::Begun{};
+  if (begun.under_way) return;
+  if (const auto known = begun.answer ? begun.answer : answered_at_once(request))
+    return local_.close_call(context, {id, *known});
+  note_end_requested(context, request);
+  sup_.local->call(id, request.term(), context.time().now, request.spec);
+  local_.perform(context);
+}
+
+void LocalRequests::delete_child(ProcessContext& context, const Call& call) {
+  const Term id = call.request.id;
+  const Answer then = [this, caller = call.caller](ProcessContext& own, const Term& result) {
+    local_.answer(own, caller, {.value = result});
+  };
+  const auto view = sup_.local->find(id);
+  const bool is_refused =
+      (view && view->state == Supervisor::ChildState::running) || is_in_minority();
+  if (sup_.is_unlisted(id) && !is_refused && !call.has_read_record) {
+    // The owner may change while the server's record is read, so the call is routed anew.
+    const Call again{SupRequest::parse(call.request.term()), call.caller, true};
+    return local_.activator().delete_server(
+        context, id, [this, again](ProcessContext& own) { accept(own, again); }, then);
+  }
+  // What the child has saved goes before the answer, since one that is added under its id is new.
+  const auto deleted = [this, id, then](ProcessContext& own, const Term& result) {
+    if (!result.is_atom("ok")) return then(own, result);
+    const auto removed = [then, self = own.self()](ProcessContext& in, const Term& outcome) {
+      in.run_in(self, [=](ProcessContext& last) { then(last, outcome); });
+    };
+    parts_.dispatcher.forget({sup_.name, id});
+    sup_.servers->forget(id);
+    parts_.store.remove(own, {sup_.name, id}, answer_as_term(removed));
+  };
+  carry_out(context, {call.request, asked_by::Code{deleted, request_tag(call.caller)}});
+}
+
+// start_child, answered when the supervisor's list has the child, too. A new child is written down
+// while it starts.
+void LocalRequests::add_child(ProcessContext& context, const Term& from, const Term& spec) {
+  if (sup_.flags.on_demand) return context.reply(from, error_answer(atom("on_demand")));
+  if (sup_.list->is_void(spec)) return context.reply(from, error_answer(atom("superseded")));
+  // The supervisor refuses an invalid spec, since the reason depends on its flags.
+  auto checked = sup_.list->parse(spec);
+  auto* const valid = std::get_if<ChildSpec>(&checked);
+  const SharedSpec parsed = valid ? SharedSpec(std::move(*valid)) : SharedSpec();
+  const Term* const id = id_in(spec);
+  const bool was_there = id && sup_.local->find(*id);
+  const bool is_new = id && !was_there && !sup_.list->keeps(*id);
+  const auto [listed, child] = to_keep(spec, parsed);
+  const auto added = std::make_shared<AddedChild>(parts_.spec_writer, local_.state(), from, listed,
+                                                  child, was_there);
+  if (is_new) added->propose();
+  SupRequest start = SupRequest::parse(tuple(atom("start_new_child"), spec));
+  start.spec = parsed;
+  const auto started = [added](ProcessContext& own, const Term& result) {
+    added->started(own, result);
+  };
+  carry_out(context, {std::move(start), asked_by::Code{started, from[1]}});
+  if (is_new && !added->is_started() && sup_.local->find(*id) && sup_.list->adds_while_starting())
+    added->keep(context);
+}
+
+// What the list says of a child that runs here. One that does not move when a member joins is
+// pinned to this member.
+std::pair<Term, SharedSpec> LocalRequests::to_keep(const Term& spec,
+                                                   const SharedSpec& parsed) const {
+  if (sup_.flags.rebalance == Rebalance::join || !parsed ||
+      parsed->restart == RestartType::temporary)
+    return {spec, parsed};
+  ChildSpec pinned = *parsed;
+  pinned.node = parts_.ring.self();
+  return {with_attempt(to_map(pinned), attempt_in(spec)), pinned};
+}
+
+bool LocalRequests::is_in_minority() const {
+  return parts_.ring.minority() || (sup_.manager && sup_.manager->status().stands_down);
+}
+
+std::optional<Term> LocalRequests::answered_at_once(const SupRequest& request) const {
+  if (request.is(Kind::which_children) && !sup_.local->stopping()) return which_children_here(sup_);
+  if (request.is(Kind::which_child) && !sup_.local->stopping())
+    return which_child_of(which_children_here(sup_), request.id);
+  if (request.is(Kind::count_children) && !sup_.local->stopping()) return count_children_here(sup_);
+  const bool minority = is_in_minority();
+  const bool deletes = request.is(Kind::delete_child);
+  // A child on demand that is not active has nothing but its saved state.
+  if ((deletes || request.is(Kind::terminate_child)) && local_.activator().is_passive(request.id))
+    return atom("ok");
+  // It was deleted before, but the members' list did not hear of that: who asks again tells it.
+  if (deletes && !minority && !sup_.local->find(request.id) && sup_.list->spreads_itself() &&
+      sup_.list->keeps(request.id)) {
+    // A member that leaves starts nothing, so the child may only be waiting for an owner.
+    if (parts_.ring.leaving())
+      return error_answer(tuple(atom("no_member_up"), to_term(sup_.flags.members)));
+    const bool is_gone = sup_.manager && sup_.manager->routes().is_gone_for_good(request.id);
+    return is_gone ? atom("ok") : error_answer(atom("restarting"));
+  }
+  // A minority starts nothing, and deletes nothing that the majority may run.
+  const bool starts = request.is(Kind::start_child, Kind::start_new_child, Kind::restart_child);
+  if (!minority || !(starts || deletes)) return std::nullopt;
+  return minority_refusal(parts_.ring);
+}
+
+void LocalRequests::note_end_requested(ProcessContext& context, const SupRequest& request) {
+  const bool terminate = request.is(Kind::terminate_child);
+  const bool forget = request.is(Kind::delete_child);
+  const auto view = terminate || forget ? sup_.local->find(request.id) : std::nullopt;
+  if (!view || !sup_.manager) return;
+  // A deletion ends no child that runs or starts.
+  if (forget && view->state != Supervisor::ChildState::down &&
+      view->state != Supervisor::ChildState::stopping)
+    return;
+  // The manager reads the table, so it has to know why a child is gone before it sees that.
+  sup_.manager->end_requested(request.id, context.time().now);
+  if (forget && view->state == Supervisor::ChildState::down) {
+    sup_.manager->names().deleted(request.id, context.time().now);
+    // A legacy node does not announce its deletions.
+    sup_.list->amend(request.id, {});
+  }
+  sup_.manager_box.notify(context, MemberEvent::end_requested);
+}
+
+// ---- children that their owner declines ------------------------------------------------------
+
+bool LocalRequests::delegate(ProcessContext& context, const Call& call) {
+  const auto answered = [this, caller = call.caller](ProcessContext& own,
+                                                     const CallResult& result) {
+    local_.answer(own, caller, {.value = answer_of_member(result, true)});
+  };
+  return !is_in_minority() && local_.fallback_starts().delegate(context, call.request, answered);
+}
+
+void LocalRequests::start_for_owner(ProcessContext& context, const Call& call) {
+  Call start{SupRequest::parse(call.request.argument()), call.caller};
+  const Term id = start.request.id;
+  const bool is_start = start.request.is(Kind::start_child, Kind::start_new_child, Kind::add_child);
+  if (!is_start || !local_.fallback_starts().accept(id, call.request.term()))
+    return local_.answer(context, call.caller, {.value = atom("declined")});
+
+  // The code on this member defines the static children.
+  if (start.request.is(Kind::start_child))
+    start.request.spec = sup_.manager->names().static_spec(id);
+  dispatch(context, std::move(start));
+  local_.to_manager(
+      context, [id](ChildManager& manager, Instant now) { manager.delegation_begun(id, now); });
+}
+
+// ---- children that cannot start --------------------------------------------------------------
+
+// A restart or a deletion releases a child that does not run from its faults.
+bool LocalRequests::releases_faults(const SupRequest& request) const {
+  if (!request.is(Kind::restart_child, Kind::delete_child) || parts_.ring.minority()) return false;
+  const auto view = sup_.local->find(request.id);
+  return parts_.faults.has({sup_.name, request.id}) && !(view && view->pid.is_pid());
+}
+
+void LocalRequests::release_first(ProcessContext& context, const Call& call) {
+  const SupRequest& request = call.request;
+  take_up_failing(context, request);
+  // Otherwise its next attempt could come between the release and the request.
+  if (sup_.local->awaits_attempt(request.id) && request.is(Kind::delete_child))
+    terminate_here(context, request.id);
+  const bool is_unknown = !sup_.local->find(request.id) && !sup_.list->keeps(request.id);
+  const auto released = [=, this, self = context.self()](ProcessContext& in, const Term& result) {
+    in.run_in(self, [=, this](ProcessContext& own) {
+      if (!result.is_atom("ok")) return local_.answer(own, call.caller, {.value = result});
+      const bool is_server = sup_.is_unlisted(request.id);
+      const bool deletes = request.is(Kind::delete_child);
+      // The first start of such a child has killed its node before its spec was stored.
+      if (is_unknown && !is_server && deletes)
+        return local_.answer(own, call.caller, {.value = result});
+      if (is_unknown && is_server && !deletes)
+        return local_.answer(own, call.caller, {.value = ok_answer(atom("undefined"))});
+      dispatch(own, call);
+      local_.perform(own);
+    });
+  };
+  parts_.faults.release(context, {sup_.name, request.id}, answer_as_term(released));
+}
+
+// The supervisor's table takes over a child whose start the manager tries again.
+void LocalRequests::take_up_failing(ProcessContext& context, const SupRequest& request) {
+  if (!request.is(Kind::terminate_child, Kind::restart_child, Kind::delete_child) || !sup_.manager)
+    return;
+  const Term& id = request.id;
+  if (sup_.manager->starts().is_starting(id)) {
+    if (request.is(Kind::terminate_child)) sup_.local->keep_if_start_fails(id);
+    return;
+  }
+  const SharedSpec spec =
+      sup_.manager->starts().fails_by_itself(id) ? sup_.manager->names().spec_of(id) : SharedSpec();
+  const auto failing = sup_.manager->starts().failing_start(id);
+  if (!spec || !failing) return;
+  sup_.local->adopt_failing(spec, failing->reason, context.time().now);
+  sup_.manager->starts().stop_trying(id);
+}
+
+void LocalRequests::terminate_here(ProcessContext& context, const Term& id) {
+  const Term request = tuple(atom("terminate_child"), id);
+  note_end_requested(context, SupRequest::parse(request));
+  sup_.local->call(local_.calls().unawaited(), request, context.time().now);
+}
+
+}  // namespace supervisorring

@@ -4,8 +4,8 @@
 %% marks the reason as {'$not_final', Cause, Reason}, and the port program keeps the child:
 %%
 %%   stop   the node stops, or a supervisor above the child's own
-%%   link   a process that it is linked to has been handed off, or a supervisor above it restarts
-%%          its children
+%%   link   a process that it is linked to has been handed off, a supervisor above it restarts its
+%%          children, or another BEAM member stops
 %%
 %% A C++ child has no keeper, so its member is warned instead. The links of a child on a C node are
 %% not followed.
@@ -13,7 +13,7 @@
 
 -include("../supervisorring.hrl").
 
--export([warn/1, follow_links/2, note_warning/0, exit_reason/3, note_signal/2]).
+-export([warn/1, follow_links/2, note_warning/0, exit_reason/3, note_signal/2, is_stopping/1]).
 
 %% Within this time, the instance has terminated and its exit signal has spread.
 -define(WARNING_MS, 30000).
@@ -114,19 +114,36 @@ is_transient(_Spec) -> false.
 
 -spec cause(Reason :: term(), Supervisor :: pid()) -> stop | link | false.
 cause(Reason, Supervisor) ->
-    Above = functions_above(Supervisor),
-    Stops = lists:member({gen_server, try_terminate}, Above) orelse
-        element(1, init:get_status()) =:= stopping,
-
-    if
-        Stops -> stop;
-        Reason =/= shutdown -> false;
-        true ->
-            case is_warned() orelse lists:member({supervisor, terminate_children}, Above) of
-                true -> link;
-                false -> false
-            end
+    case is_stopping(Supervisor) of
+        true -> stop;
+        false when Reason =/= shutdown -> false;
+        false ->
+            IsHit = is_warned() orelse
+                lists:member({supervisor, terminate_children}, functions_above(Supervisor)) orelse
+                is_stopping_elsewhere(Supervisor),
+            case IsHit of true -> link; false -> false end
     end.
+
+%% Other BEAM members call this too.
+-spec is_stopping(Supervisor :: pid() | supervisorring:sup() | undefined) -> boolean().
+is_stopping(Supervisor) when is_pid(Supervisor) ->
+    lists:member({gen_server, try_terminate}, functions_above(Supervisor)) orelse
+        is_stopping(undefined);
+is_stopping(undefined) ->
+    element(1, init:get_status()) =:= stopping;
+is_stopping(Name) ->
+    is_stopping(whereis(Name)).
+
+%% The links of a process that has exited are unknown, so any such member counts.
+-spec is_stopping_elsewhere(Supervisor :: pid()) -> boolean().
+is_stopping_elsewhere(Supervisor) ->
+    Members = [Node || Node <- nodes(), supervisorring_routing:has_gate(Node) =:= true],
+    Name = case process_info(Supervisor, registered_name) of
+               {registered_name, Registered} -> Registered;
+               _ -> undefined
+           end,
+    Answers = supervisorring_remote:multicall(Members, ?MODULE, is_stopping, [Name], ?ASK_MS),
+    lists:member({ok, true}, Answers).
 
 is_warned() ->
     case get(?MODULE) of

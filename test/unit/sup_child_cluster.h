@@ -236,8 +236,8 @@ class ChildManagerCluster : public testing::Test {
     if (!transfer.to.native) return Done{.callback = transfer.callback};
     return Done{.state = tuple(integer(m.state.at(to_text(ticket.id))))};
   }
-  std::optional<Done> run(Member&, const Ticket&, const handoff::Passivate&) { return Done{}; }
-  std::optional<Done> run(Member&, const Ticket&, const handoff::AwaitReplies&) { return Done{}; }
+  // Its children are no servers, and their states are small.
+  std::optional<Done> run(Member&, const Ticket&, const auto& /*verb*/) { return Done{}; }
   std::optional<Done> run(Member& m, const Ticket& ticket, const handoff::Stop&) {
     m.sup->moved_away(ticket.id, now);
     return Done{.state = tuple(integer(m.state.extract(to_text(ticket.id)).mapped()))};

@@ -262,7 +262,7 @@ void PortLink::handle_input(const Term& input) {
   kernel_.run([this, input](ProcessContext& context) { handler_(context, input); });
 }
 
-// {relayed, more | last, Bytes}: the state in a handoff may be larger than a frame.
+// {relayed, more | last, Bytes}: an input may be larger than a frame.
 void PortLink::handle_relayed(const Term& input) {
   if (!input[2].is_binary()) return refuse("expected bytes, got " + to_text(input, 300));
   const bool is_whole = relayed_.empty() && input[1].is_atom("last");

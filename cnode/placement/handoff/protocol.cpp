@@ -67,7 +67,7 @@ Commit read_commit(const Term& step) {
 Piece read_piece(const Term& step) {
   const auto offset = static_cast<std::size_t>(step[1].to_int64());
   const auto total = static_cast<std::size_t>(step[2].to_int64());
-  if (!step[3].is_binary() || total > kLargestStateInPieces || offset > total ||
+  if (!step[3].is_binary() || total > kLargestState || offset > total ||
       step[3].bytes().size() > total - offset)
     throw BadTerm("expected a piece of a state");
   return {offset, total, step[3]};

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "cluster/member/defaults.h"
+#include "otp/supervisor/state_pieces.h"
 #include "supervisorring/term.h"
 #include "supervisorring/time.h"
 
@@ -25,13 +26,6 @@ namespace handoff {
 // A server waits this long for its deferred replies before it moves. That is twice the default
 // timeout of a call, and a third of the default time for a graceful stop.
 inline constexpr Duration kLongestReplyWait = std::chrono::seconds(10);
-
-// A state that does not fit a message of any release is sent in pieces, ahead of the commit. The
-// largest is what worker/child/child_runner.h allows, with a server's saved replies.
-inline constexpr std::size_t kLargestWholeState = 63U << 20;
-inline constexpr std::size_t kPieceBytes = 4U << 20;
-inline constexpr std::size_t kLargestStateInPieces = (1U << 30) + (128U << 20);
-inline constexpr const char* kInPieces = "pieces";
 
 // One attempt. Its source counts from a random number, so no two programs use the same one.
 enum class Number : std::int64_t {};
@@ -73,7 +67,7 @@ struct Commit {
 };
 struct Open {};
 struct Abort {};
-// A part of the external form of {State}. The next one follows when the target has answered.
+// A part of a large state, ahead of the commit. The next one follows when the target has answered.
 struct Piece {
   std::size_t offset, total;
   Term bytes;
@@ -178,8 +172,18 @@ struct AwaitReplies {
   Term pid;
 };
 
+// These copy a piece of a large state out of the old instance, and into the new one.
+struct ReadPiece {
+  Term pid;
+  std::size_t offset;
+};
+struct WritePiece {
+  Term pid;
+  Piece piece;
+};
+
 using Verb = std::variant<Pause, Transfer, Stop, Resume, Retire, Start, Adopt, Absorb, Discard,
-                          Passivate, AwaitReplies>;
+                          Passivate, AwaitReplies, ReadPiece, WritePiece>;
 
 struct Ticket {
   Side side;
@@ -196,7 +200,8 @@ struct Command {
 struct Done {
   std::optional<std::string> error = {};
   Instance instance = {};              // Pause, Start
-  Term state = {};                     // Transfer, Stop: as in Commit
+  Term state = {};                     // Transfer, Stop: {State}, {pieces, Size} or []
+  Term piece = {};                     // ReadPiece
   Callback callback = Callback::none;  // Transfer, Absorb: the function of the user that ran
   bool disturbed = false;              // Transfer: the instance served another caller meanwhile
   bool idle = false;                   // Pause: Passivate may succeed. Passivate: it has

@@ -13,8 +13,11 @@ namespace supervisorring::handoff {
 
 namespace {
 
+bool is_in_pieces(const Term& state) { return state.is_tagged(kInPieces, 2); }
+
 std::size_t state_bytes(const Term& state) {
   if (state.is_nil()) return 0;
+  if (is_in_pieces(state)) return static_cast<std::size_t>(state[1].to_int64());
   return state[0].is_binary() ? state[0].bytes().size() : external_form(state).size();
 }
 
@@ -260,11 +263,10 @@ void Source::commit_ready(Instant now) {
     handoff.sent = 0;
 
     // A legacy member is sent no state.
-    if (handoff.bytes <= kLargestWholeState || plan.target == self_ || plan.peer == Peer::legacy) {
+    if (!is_in_pieces(handoff.state) || plan.peer == Peer::legacy) {
       commit(handoff);
-    } else if (takes_pieces_(plan.target)) {
-      handoff.encoded = external_form(handoff.state);
-      send_piece(handoff, now);
+    } else if (plan.target == self_ || takes_pieces_(plan.target)) {
+      read_piece(handoff);
     } else {
       handoff.phase = Phase::sending;
       too_large.push_back(id);
@@ -272,20 +274,18 @@ void Source::commit_ready(Instant now) {
     return true;
   });
   for (const Term& id : too_large)
-    fail(handoffs_.at(id), "the release there takes no state of more than 63 MiB", false, now);
+    fail(handoffs_.at(id), "the release there takes no state of this size", false, now);
 }
 
 // After the last piece, it commits.
-void Source::send_piece(Handoff& handoff, Instant now) {
-  if (handoff.sent == handoff.encoded.size()) {
-    Bytes().swap(handoff.encoded);
-    return commit(handoff);
-  }
+void Source::read_piece(Handoff& handoff) {
+  if (handoff.sent == handoff.bytes) return commit(handoff);
+  command(handoff, Phase::sending, ReadPiece{handoff.plan.instance.pid, handoff.sent});
+}
 
-  const BytesView piece = BytesView(handoff.encoded).substr(handoff.sent, kPieceBytes);
-  send(handoff, Piece{handoff.sent, handoff.encoded.size(), Term::binary(piece)});
-  handoff.sent += piece.size();
-  handoff.phase = Phase::sending;
+void Source::send_piece(Handoff& handoff, const Term& bytes, Instant now) {
+  send(handoff, Piece{handoff.sent, handoff.bytes, bytes});
+  handoff.sent += bytes.bytes().size();
   handoff.deadline = now + kMoveStepTimeout;
 }
 
@@ -309,7 +309,7 @@ void Source::send_commit(const Handoff& handoff) {
   const bool merges = plan.purpose == Purpose::merge;
   const bool carried = handoff.callback != Callback::none || !handoff.state.is_nil();
   send(handoff, Commit{merges ? Term() : handoff.there->pid,
-                       handoff.sent > 0 ? atom(kInPieces) : handoff.state,
+                       is_in_pieces(handoff.state) ? atom(kInPieces) : handoff.state,
                        merges || carried ? saved_->lineage(plan.id) : Term(), handoff.claim,
                        handoff.history, handoff.outranks});
 }
@@ -358,7 +358,7 @@ void Source::received(const Term& node, const Message& message, Instant now) {
   } else if (const auto* started = std::get_if<Started>(&step); started && waits) {
     handle_started(handoff, *started, now);
   } else if (std::holds_alternative<NextPiece>(step) && handoff.phase == Phase::sending) {
-    send_piece(handoff, now);
+    read_piece(handoff);
   } else if (std::holds_alternative<Vacant>(step) && handoff.phase == Phase::asking) {
     advance(handoff, now);
   } else if (std::holds_alternative<Vacant>(step) && handoff.phase == Phase::offered) {
@@ -465,8 +465,10 @@ void Source::done(const Ticket& ticket, const Done& done, Instant now) {
   }
   if (done.error) {
     if (handoff.phase == Phase::stopping) handoff.stopped = false;
-    return fail(handoff, *done.error, false, now);
+    fail(handoff, *done.error, false, now);
+    return commit_ready(now);
   }
+  if (handoff.phase == Phase::sending) return send_piece(handoff, done.piece, now);
   if (handoff.phase == Phase::transferring) return transferred(handoff, done, now);
   if (handoff.phase == Phase::pausing) {
     handoff.plan.instance = done.instance;
@@ -496,7 +498,6 @@ void Source::done(const Ticket& ticket, const Done& done, Instant now) {
 void Source::fail(Handoff& handoff, std::string why, bool transient, Instant now) {
   Plan& plan = handoff.plan;
   if (handoff.phase == Phase::sending || handoff.phase == Phase::committing) leave_commit(handoff);
-  Bytes().swap(handoff.encoded);
   if (handoff.phase == Phase::stopping) effects_.emplace_back(Record{plan.id, std::nullopt});
   send(handoff, Abort{});
   const bool restarts_here = handoff.stopped && (plan.target != self_ || plan.former_spec);

@@ -212,7 +212,6 @@ class Source {
     bool yields = false;  // in a merge: the target's saved state includes this one's
     Term state = {}, claim = {};
     std::size_t bytes = 0;
-    Bytes encoded = {};                  // the state, while it is being sent in pieces
     std::size_t sent = 0;                // the bytes that have gone in pieces
     std::optional<Outcome> failed = {};  // set while the child is restarted here, under stop_first
   };
@@ -239,7 +238,8 @@ class Source {
   bool outranks(const Handoff&) const;
   void await_commit(Handoff&, Instant now);
   void commit_ready(Instant now);
-  void send_piece(Handoff&, Instant now);
+  void read_piece(Handoff&);
+  void send_piece(Handoff&, const Term& bytes, Instant now);
   void commit(Handoff&);
   void send_commit(const Handoff&);
   void leave_commit(Handoff&);

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "supervisorring/external_format.h"
-
 namespace supervisorring::handoff {
 
 Target::Handoff* Target::find(const Term& node, const Term& id, Number number) {
@@ -41,10 +39,10 @@ void Target::received(const Term& node, const Message& message) {
 }
 
 void Target::add_piece(const Term& id, Handoff& handoff, const Piece& piece) {
-  if (piece.offset != handoff.pieces.size()) return abort(id, atom("interrupted"));
-  handoff.pieces.reserve(piece.total);
-  handoff.pieces.append(piece.bytes.bytes());
-  send(handoff.source, id, handoff.number, NextPiece{});
+  if (piece.offset != handoff.received) return abort(id, atom("interrupted"));
+  handoff.received += piece.bytes.bytes().size();
+  handoff.has_all_pieces = handoff.received == piece.total;
+  command(id, handoff, WritePiece{handoff.pid, piece});
 }
 
 void Target::refuse(const Offered& offered, Term why) {
@@ -81,18 +79,17 @@ void Target::commit(const Term& node, const Message& message, const Term& object
   }
   if (handoff->phase != Phase::prepared) return;
   if (!objection.is_nil()) return abort(message.id, objection);
-  const Result<Term> state = commit.state.is_atom(kInPieces)
-                                 ? decode_whole(std::exchange(handoff->pieces, {}))
-                                 : Result<Term>(commit.state);
-  if (!state || !(state->is_nil() || state->is_tuple(1)))
-    return abort(message.id, Term::binary("the pieces do not make a state"));
+  if (commit.state.is_atom(kInPieces) && !handoff->has_all_pieces)
+    return abort(message.id, atom("interrupted"));
 
   handoff->phase = Phase::adopting;
   handoff->is_outranked = handoff->merges && commit.outranks;
   if (handoff->merges)
     command(message.id, *handoff,
-            Absorb{handoff->pid, *state, commit.lineage, commit.history, commit.outranks});
-  else command(message.id, *handoff, Adopt{*state, commit.lineage, commit.claim, commit.history});
+            Absorb{handoff->pid, commit.state, commit.lineage, commit.history, commit.outranks});
+  else
+    command(message.id, *handoff,
+            Adopt{commit.state, commit.lineage, commit.claim, commit.history});
 }
 
 void Target::done(const Ticket& ticket, const Done& done) {
@@ -109,6 +106,8 @@ void Target::done(const Ticket& ticket, const Done& done) {
                     ? Step(Running{done.instance, saved_->lineage(ticket.id), done.history})
                     : Step(Started{done.instance, done.is_held}));
   }
+  if (handoff.phase == Phase::prepared)
+    return send(handoff.source, ticket.id, ticket.number, NextPiece{});
   if (handoff.is_outranked && done.callback != Callback::conflict) return give_way(ticket.id);
   handoff.phase = Phase::opening;
   taken_.emplace_back(ticket.number, Taken{done.callback == Callback::conflict});

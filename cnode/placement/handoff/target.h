@@ -101,7 +101,8 @@ class Target {
     Term pid = {};
     bool may_open = false;      // Open has come while the child was being adopted
     bool is_outranked = false;  // as the commit says
-    Bytes pieces = {};          // of the state, until the commit
+    std::size_t received = 0;   // the bytes of a state in pieces
+    bool has_all_pieces = false;
   };
 
   Handoff* find(const Term& node, const Term& id, Number);

@@ -259,6 +259,28 @@ void Instances::seal_without_callback(ProcessContext& context, const Ticket& tic
               });
 }
 
+void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff::ReadPiece& read) {
+  read_piece(context, native_, read.pid, read.offset, kMoveStepTimeout,
+             [this, ticket](ProcessContext& own, const Result<Term>& piece) {
+               if (piece) report(own, ticket, {.piece = *piece});
+               else fail(own, ticket, piece.error());
+             });
+}
+
+void Instances::run(ProcessContext& context, const Ticket& ticket,
+                    const handoff::WritePiece& write) {
+  // A BEAM process has no use for a C++ state.
+  const Candidate* const next = candidate(ticket);
+  if (!(next != nullptr ? next->native : is_native(ticket.id))) return report(context, ticket, {});
+
+  const handoff::Piece& piece = write.piece;
+  write_piece(context, native_, write.pid, piece.offset, piece.total, piece.bytes, kMoveStepTimeout,
+              [this, ticket](ProcessContext& own, const Result<Term>& result) {
+                if (result) report(own, ticket, {});
+                else fail(own, ticket, result.error());
+              });
+}
+
 void Instances::seal(ProcessContext& context, const Ticket& ticket, const Term& pid, NativeSeal how,
                      handoff::Done done) {
   seal_native(context, native_, pid, how, settings_.migrate_timeout(),
@@ -344,7 +366,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
     absorbed(own, ticket, absorb, answer->is_atom("true") ? Callback::conflict : Callback::none);
   };
   when_paused(context, absorb.pid, [this, absorb, merged](ProcessContext& own) {
-    conflict_native(own, native_, absorb.pid, absorb.state[0], settings_.migrate_timeout(), merged);
+    conflict_native(own, native_, absorb.pid, absorb.state, settings_.migrate_timeout(), merged);
   });
 }
 
@@ -659,7 +681,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
   if (!next) return fail(context, ticket, "the new instance has ended");
   next->place = sup_.local->reserve_place();
   // A BEAM process cannot load the state of a C++ child, and has only the checkpoint that it read.
-  next->lineage = adopt.state.is_tuple(1) && !next->native ? Term() : adopt.lineage;
+  next->lineage = !adopt.state.is_nil() && !next->native ? Term() : adopt.lineage;
   next->claim = adopt.claim;
   next->history_since = context.time().now - adopt.history.value_or(Duration::zero());
   const auto take_over = [this, ticket,
@@ -670,7 +692,10 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
   };
   if (next->native && adopt.state.is_tuple(1))
     return release(context, ticket, {adopt.state[0]}, take_over);
-  if (adopt.state.is_tuple(1) && !sup_.saved->has_state(ticket.id))
+  if (next->native && adopt.state.is_atom(kInPieces))
+    return load_pieces(context, native_, next->pid, settings_.migrate_timeout(),
+                       awaiting_release(ticket, take_over));
+  if (!adopt.state.is_nil() && !sup_.saved->has_state(ticket.id))
     dropped_.report(context, *settings_.host, key_of(ticket),
                     "no migrate has run, and a BEAM process cannot load a C++ state");
   if (next->awaits_state) release_stored(context, ticket, ReleaseKind::final, take_over);

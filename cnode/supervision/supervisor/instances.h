@@ -89,6 +89,8 @@ class Instances {
   void run(ProcessContext&, const Ticket&, const handoff::Retire&);
   void run(ProcessContext&, const Ticket&, const handoff::Absorb&);
   void run(ProcessContext&, const Ticket&, const handoff::AwaitReplies&);
+  void run(ProcessContext&, const Ticket&, const handoff::ReadPiece&);
+  void run(ProcessContext&, const Ticket&, const handoff::WritePiece&);
   void paused(ProcessContext&, const Ticket&, handoff::Done);
   void when_paused(ProcessContext&, const Term& pid, ProcessWork then);
   void halt(ProcessContext&, const Ticket&, const Term& pid);

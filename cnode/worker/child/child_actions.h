@@ -133,6 +133,7 @@ struct Flushed {
 struct Frozen {
   PauseStep step;
   std::optional<Term> state;
+  StatePieces encoded = {};  // of a plain child's state
 };
 struct StateTooLarge {
   PauseStep step;

@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "otp/supervisor/state_pieces.h"
 #include "supervisorring/term.h"
 #include "worker/server/server_protocol.h"
 
@@ -71,10 +72,12 @@ struct Release {
   enum class Kind : std::uint8_t { final, tentative, preview };
   std::optional<Term> state = {};
   Kind kind = Kind::final;
+  StatePieces pieces = {};  // in place of the state
 };
 // Offers the state of a duplicate that ends. The answer is StateTaken.
 struct Conflict {
   Term state;
+  StatePieces pieces = {};  // in place of the state
 };
 // So many more functions of after_save() may run.
 struct EffectsDue {

@@ -7,20 +7,13 @@
 #include <cstddef>
 #include <optional>
 
-#include "otp/dist/limits.h"
 #include "supervisorring/gen_server.h"
 #include "worker/child/child_actions.h"
 
 namespace supervisorring {
 
-// The child is paused while its state is sent, and both nodes need thrice the state's memory.
-inline constexpr std::size_t kLargestState = 1U << 30;
-// A preview for a candidate's setup is one message, with less than 1 MiB around the state.
-inline constexpr std::size_t kLargestPreview = kLeastMaxMessage - (1U << 20);
-
-// Returns the refusal if the state is larger than the limit.
-std::optional<child_action::StateTooLarge> check_state_size(PauseStep, const Term& state,
-                                                            std::size_t limit = kLargestState);
+// Returns the state's external form, or the refusal if that is larger than the limit.
+Result<Bytes> encode_state_within(std::size_t limit, const Term& state);
 
 class ChildRunner {
  public:

@@ -248,7 +248,7 @@ void ChildStrand::dispatch(const ChildEvent& any) {
       [this](const event::Freeze& e) { handle_freeze(e); },
       [this](const event::Unfreeze&) { handle_unfreeze(); },
       [this](const event::Release& e) { handle_release(e); },
-      [this](const event::Conflict& e) { handle_conflict(e.state); },
+      [this](const event::Conflict& e) { handle_conflict(e); },
       [this](const event::EffectsDue& e) { server_runner_->run_effects(e.count); }};
   std::visit(cases, any);
 }
@@ -342,14 +342,18 @@ void ChildStrand::handle_release(const event::Release& release) {
   if ((state_ != State::held && state_ != State::running) || !object_) return;
   // While it is held, a crash ends the start, and does not make yet another object.
   const State before = std::exchange(state_, State::held);
-  guarded("load_state", [&] { state_ = work().start.release(*this, release, before); });
+  guarded("load_state", [&] {
+    const event::Release whole{release.pieces ? release.pieces.take_state() : release.state,
+                               release.kind};
+    state_ = work().start.release(*this, whole, before);
+  });
 }
 
-void ChildStrand::handle_conflict(const Term& state) {
+void ChildStrand::handle_conflict(const event::Conflict& conflict) {
   if (state_ != State::running || !object_) return;
   const auto failure = try_callback("conflict", [&] {
     merged_ = true;
-    runner().merge(state);
+    runner().merge(conflict.pieces ? conflict.pieces.take_state() : conflict.state);
     act(action::StateTaken{merged_});
   });
   if (failure) end(*failure, CallTerminate::yes);

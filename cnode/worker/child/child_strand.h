@@ -199,7 +199,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void handle_freeze(const child_event::Freeze&);
   void handle_unfreeze();
   void handle_release(const child_event::Release&);
-  void handle_conflict(const Term& state);
+  void handle_conflict(const child_event::Conflict&);
   void handle_message(const Term& message, WallMs deadline);
   void handle_call(const Term& message, WallMs deadline);
   void handle_suspend(const Term& from);

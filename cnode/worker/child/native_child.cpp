@@ -46,17 +46,17 @@ bool is_quiet(const Term& reason) {
   return reason.is_atom("normal") || reason.is_atom("shutdown") || reason.is_tagged("shutdown", 2);
 }
 
-// Returns the cause as a binary if the target could not decode the state, and otherwise the state.
-// A port program takes any number of elements.
-Term unless_undecodable(const Term& state, bool is_beside_beam) {
-  constexpr std::size_t kMostElements = kMaxFrameElements - 1000;  // leaves room for the message
+// Returns why the target could not decode the state as a part of a message, if it could not.
+std::optional<Term> why_undecodable(const Term& state, std::size_t most_elements) {
   const TermExtent extent = measure(state);
-  if (!too_deep_to_share(extent) && (is_beside_beam || extent.elements <= kMostElements))
-    return state;
+  if (!too_deep_to_share(extent) && extent.elements <= most_elements) return std::nullopt;
   return binary("save_state() gives a term of " + std::to_string(extent.elements) +
                 " elements and depth " + std::to_string(extent.depth) +
                 ", which a member cannot receive");
 }
+
+// This leaves room for the message around the state.
+constexpr std::size_t kMostWholeElements = kMaxFrameElements - 1000;
 
 // The private pid: the child handles at once what is sent to it.
 class WayIn : public Process {
@@ -338,13 +338,37 @@ void NativeChild::handle_control(ProcessContext& context, const Term& from, cons
     return;
   }
   if (what == "release") return handle_control_release(from, request);
+  if (what == "read_piece" || what == "write_piece")
+    return handle_control_piece(context, from, request);
   if (what != "seal" && what != "conflict") return;
   if (phase_ != Phase::paused && phase_ != Phase::frozen)
     return context.fail_call(from, atom("busy"));
   if (what == "seal") return freeze(from, request[2].is_atom("true"));
+
+  const Term& state = request[2];
+  event::Conflict conflict = state.is_atom(kInPieces)
+                                 ? event::Conflict{Term(), std::exchange(rare().pieces, {})}
+                                 : event::Conflict{state[0]};
   unseal();
   rare().asker = from;
-  strand_->push_urgent(event::Conflict{request[2][0]});
+  strand_->push_urgent(std::move(conflict));
+}
+
+// {_, read_piece, Offset} or {_, write_piece, Offset, Total, Bytes}
+void NativeChild::handle_control_piece(ProcessContext& context, const Term& from,
+                                       const Term& request) {
+  const auto number_at = [&](std::size_t i) { return std::size_t(request[i].to_int64()); };
+  const std::size_t offset = number_at(2);
+  StatePieces& pieces = rare().pieces;
+
+  if (request[1].is_atom("write_piece")) {
+    pieces.add(offset, number_at(3), request[4].bytes());
+    context.reply(from, Term());
+  } else if (offset < pieces.size()) {
+    context.reply(from, pieces.piece_at(offset));
+  } else {
+    context.fail_call(from, atom("busy"));
+  }
 }
 
 void NativeChild::handle_control_release(const Term& from, const Term& request) {
@@ -353,6 +377,7 @@ void NativeChild::handle_control_release(const Term& from, const Term& request) 
   event::Release release{.kind = static_cast<Kind>(request[3].to_int64())};
   if (request[2].is_tuple(1))
     release.state = server() ? server()->load(request[2][0]) : request[2][0];
+  if (request[2].is_atom(kInPieces)) release.pieces = std::exchange(rare_->pieces, {});
 
   const bool was_tentative = transfer_ == Transfer::tentative;
   if (transfer_ == Transfer::awaited || was_tentative) {
@@ -361,7 +386,7 @@ void NativeChild::handle_control_release(const Term& from, const Term& request) 
   }
 
   // The commit must not overtake a cast of migrate, which the class may refuse.
-  if (was_tentative && !release.state && !server()) strand_->push(std::move(release));
+  if (was_tentative && request[2].is_nil() && !server()) strand_->push(std::move(release));
   else strand_->push_urgent(std::move(release));
 }
 
@@ -412,7 +437,7 @@ void NativeChild::dispatch(ProcessContext& context, ChildAction& any) {
         else runtime_.heavy.insert(context.self());
       },
       [&](const action::Previewed& a) {
-        context.reply(a.from, unless_undecodable(a.state, false));
+        context.reply(a.from, why_undecodable(a.state, kMostWholeElements).value_or(a.state));
       },
       [&](const action::ServerFrozen& a) { server()->frozen(context, a); },
       [&](const action::ServerReport& a) { server()->take_report(context, a); },
@@ -718,9 +743,17 @@ void NativeChild::perform(ProcessContext& context, const action::StateTooLarge& 
 
 void NativeChild::perform(ProcessContext& context, const action::Frozen& frozen) {
   if (!finish_freeze(context, frozen.step)) return;
-  const Term state = unless_undecodable(frozen.state ? tuple(*frozen.state) : Term(), has_proxy_);
-  if (state.is_binary()) context.fail_call(*std::exchange(rare_->asker, {}), state);
-  else answer_asker(context, state);
+  if (!frozen.state) return answer_asker(context, Term());
+
+  // A port program takes any number of elements.
+  const Term whole = tuple(*frozen.state);
+  const auto refusal = why_undecodable(whole, has_proxy_ ? kAnyNumber : kMostWholeElements);
+  if (!refusal && frozen.encoded.size() <= kLargestWholeState) return answer_asker(context, whole);
+  if (refusal && (!frozen.encoded || too_deep_to_share(measure(whole))))
+    return context.fail_call(*std::exchange(rare_->asker, {}), *refusal);
+
+  rare_->pieces = frozen.encoded;
+  answer_asker(context, tuple(atom(kInPieces), Term::unsigned_integer(frozen.encoded.size())));
 }
 
 // The child's code ends, and its process stays to hold the messages.
@@ -745,6 +778,7 @@ void NativeChild::resume(ProcessContext& context) {
   if (transfer_ == Transfer::expected) transfer_ = Transfer::none;
   if (!rare_ || !rare_->handing || rare_->new_pid.is_pid() || phase_ == Phase::halted) return;
   unseal();
+  rare_->pieces = {};
   const auto handing = std::move(rare_->handing);
   phase_ = Phase::running;
   answer_asker(context, Term());

@@ -116,6 +116,7 @@ class NativeChild : public MailboxProcess {
   void keep_waiting(ProcessContext&, Term message);
   void freeze(const Term& from, bool with_state);
   void unseal();
+  void handle_control_piece(ProcessContext&, const Term& from, const Term& request);
   void handle_control_halt(ProcessContext&, const Term& from);
   void take_back_mailbox();
   void resume(ProcessContext&);
@@ -206,6 +207,7 @@ class NativeChild : public MailboxProcess {
     Instant next_full_warning{};
     std::uint64_t dropped = 0;
     std::unique_ptr<Handing> handing;
+    StatePieces pieces;  // of its own state while it is sealed, or of one that is arriving
     std::unique_ptr<ServerFront> server;
     std::vector<ChildAction> unperformed;  // they wait while the port is full
     std::unordered_map<Term, Term> stream_monitors, streams_by_monitor;  // of the open streams

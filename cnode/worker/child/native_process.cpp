@@ -201,6 +201,12 @@ void load_native(ProcessContext& context, NativeRuntime& runtime, const Term& pi
                {timeout}, std::move(then));
 }
 
+void load_pieces(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Duration timeout,
+                 CallContinuation then) {
+  const Term kind = integer(static_cast<int>(child_event::Release::Kind::final));
+  context.call(pid, control(runtime, "release", atom(kInPieces), kind), {timeout}, std::move(then));
+}
+
 void await_load(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Duration timeout,
                 CallContinuation then) {
   context.call(pid, control(runtime, "await_load"), {timeout}, std::move(then));
@@ -237,9 +243,24 @@ void unseal_native(ProcessContext& context, NativeRuntime& runtime, const Term& 
   context.send(pid, control(runtime, "unseal"));
 }
 
+void read_piece(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                std::size_t offset, Duration timeout, NativeContinuation then) {
+  context.call(pid, control(runtime, "read_piece", Term::unsigned_integer(offset)), {timeout},
+               replying(std::move(then), "its state could not be read"));
+}
+
+void write_piece(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                 std::size_t offset, std::size_t total, const Term& bytes, Duration timeout,
+                 NativeContinuation then) {
+  context.call(pid,
+               control(runtime, "write_piece", Term::unsigned_integer(offset),
+                       Term::unsigned_integer(total), bytes),
+               {timeout}, replying(std::move(then), "the new instance took no state"));
+}
+
 void conflict_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Term state,
                      Duration timeout, NativeContinuation then) {
-  context.call(pid, control(runtime, "conflict", tuple(std::move(state))), {timeout},
+  context.call(pid, control(runtime, "conflict", std::move(state)), {timeout},
                replying(std::move(then), "conflict()"));
 }
 

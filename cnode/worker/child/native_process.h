@@ -194,6 +194,9 @@ using NativeContinuation = std::function<void(ProcessContext&, Result<Term>)>;
 // the child's exit reason.
 void load_native(ProcessContext&, NativeRuntime&, const Term& pid, child_event::Release,
                  Duration timeout, CallContinuation then);
+// The same with the state that write_piece() has brought.
+void load_pieces(ProcessContext&, NativeRuntime&, const Term& pid, Duration timeout,
+                 CallContinuation then);
 // Goes on waiting after that has timed out.
 void await_load(ProcessContext&, NativeRuntime&, const Term& pid, Duration timeout,
                 CallContinuation then);
@@ -226,7 +229,14 @@ void seal_native(ProcessContext&, NativeRuntime&, const Term& pid, NativeSeal, D
                  NativeContinuation then);
 void unseal_native(ProcessContext&, NativeRuntime&, const Term& pid);
 
-// Calls conflict(). `then` gets false if the child does not override that.
+// These carry a state in pieces (otp/supervisor/state_pieces.h) from a sealed instance to another
+// one.
+void read_piece(ProcessContext&, NativeRuntime&, const Term& pid, std::size_t offset,
+                Duration timeout, NativeContinuation then);
+void write_piece(ProcessContext&, NativeRuntime&, const Term& pid, std::size_t offset,
+                 std::size_t total, const Term& bytes, Duration timeout, NativeContinuation then);
+
+// Calls conflict() with {State} or `pieces`. `then` gets false if the child does not override that.
 void conflict_native(ProcessContext&, NativeRuntime&, const Term& pid, Term state, Duration timeout,
                      NativeContinuation then);
 

@@ -104,8 +104,11 @@ void PlainRunner::save_now(RequestId request) {
 
 ChildAction PlainRunner::freeze(PauseStep step) {
   std::optional<Term> state = ChildStrand::running().object()->save_state();
-  if (auto refusal = check_state_size(step, state.value_or(Term()))) return *std::move(refusal);
-  return action::Frozen{step, std::move(state)};
+  if (!state) return action::Frozen{step, std::nullopt};
+
+  auto encoded = encode_state_within(kLargestState, *state);
+  if (!encoded) return action::StateTooLarge{step, encoded.error()};
+  return action::Frozen{step, std::move(state), StatePieces(std::move(encoded).value())};
 }
 
 }  // namespace supervisorring

@@ -63,7 +63,7 @@ void show_state(ChildStrand& strand, const Term& from, const Term& request) {
 void show_preview(ChildStrand& strand, const Term& from) {
   std::optional<Term> state;
   const auto failure = try_callback("save_state", [&] { state = strand.object()->save_state(); });
-  if (failure || (state && check_state_size(PauseStep::none, *state, kLargestPreview)))
+  if (failure || (state && !encode_state_within(kLargestWholeState, *state)))
     return strand.act(child_action::Reply{from, binary("the state cannot be sent")});
   strand.act(child_action::Previewed{from, state ? tuple(*state) : Term()});
 }

@@ -56,7 +56,8 @@ ChildAction ServerRunner::freeze(PauseStep step) {
 
   server_report::Contents contents = layer_->last_good();
   const Term sent = tuple(contents.version, contents.state, side_rows_term(contents.message_rows));
-  if (auto refusal = check_state_size(step, sent)) return *std::move(refusal);
+  if (const auto encoded = encode_state_within(kLargestWholeState, sent); !encoded)
+    return child_action::StateTooLarge{step, encoded.error()};
   return child_action::ServerFrozen{step, std::move(contents)};
 }
 

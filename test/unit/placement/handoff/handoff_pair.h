@@ -17,9 +17,9 @@ inline constexpr Order kOrders[] = {Order::start_first, Order::pause_first, Orde
 inline constexpr const char* kStepNames[] = {"offer",   "commit", "open",    "abort",
                                              "piece",   "vacant", "started", "running",
                                              "refused", "taken",  "next"};
-inline constexpr const char* kVerbNames[] = {"Pause",   "Transfer",  "Stop",        "Resume",
-                                             "Retire",  "Start",     "Adopt",       "Absorb",
-                                             "Discard", "Passivate", "AwaitReplies"};
+inline constexpr const char* kVerbNames[] = {
+    "Pause",  "Transfer", "Stop",      "Resume",       "Retire",    "Start",     "Adopt",
+    "Absorb", "Discard",  "Passivate", "AwaitReplies", "ReadPiece", "WritePiece"};
 
 struct FakeSavedStates : SavedStates {
   Standing standing(const Term&) const override { return stands; }
@@ -44,6 +44,7 @@ class HandoffPair {
     Term state;  // of the instance
     bool paused = false, alive = true;
     History history;
+    StatePieces sealed, arrived;
   };
 
   HandoffPair() {
@@ -186,7 +187,7 @@ class HandoffPair {
   std::optional<Done> run(Member& m, const Transfer& transfer) {
     EXPECT_TRUE(m.paused) << "the state is read while the instance serves requests";
     longer = transfer.longer;
-    if (native) return Done{.state = tuple(m.state)};
+    if (native) return Done{.state = seal(m)};
     if (has_callback && !transfer.from_shadow) migrated_ = m.state;
     if (falls_back) return Done{.callback = Callback::migrate};
     return Done{.callback = has_callback ? transfer.callback : Callback::none,
@@ -194,7 +195,7 @@ class HandoffPair {
   }
   std::optional<Done> run(Member& m, const Stop&) {
     m.pid = Term();
-    return Done{.state = native ? tuple(m.state) : Term()};
+    return Done{.state = native ? seal(m) : Term()};
   }
   std::optional<Done> run(Member& m, const Resume&) {
     m.paused = false;
@@ -212,7 +213,8 @@ class HandoffPair {
   }
   std::optional<Done> run(Member& m, const Adopt& adopt) {
     m.pid = std::exchange(m.candidate, Term());
-    m.state = adopt.state.is_nil() ? migrated_ : adopt.state[0];
+    if (adopt.state.is_atom(kInPieces)) m.state = m.arrived.take_state();
+    else m.state = adopt.state.is_nil() ? migrated_ : adopt.state[0];
     m.paused = true;
     return Done{};
   }
@@ -220,6 +222,18 @@ class HandoffPair {
     if (!has_callback) return Done{};
     if (!absorb.state.is_nil()) m.state = integer(m.state.to_int64() + absorb.state[0].to_int64());
     return Done{.callback = Callback::conflict};
+  }
+  std::optional<Done> run(Member& m, const ReadPiece& read) {
+    return Done{.piece = m.sealed.piece_at(read.offset)};
+  }
+  std::optional<Done> run(Member& m, const WritePiece& write) {
+    m.arrived.add(write.piece.offset, write.piece.total, write.piece.bytes.bytes());
+    return Done{};
+  }
+  static Term seal(Member& m) {
+    m.sealed = StatePieces(external_form(m.state));
+    if (m.sealed.size() <= kLargestWholeState) return tuple(m.state);
+    return tuple(atom(kInPieces), Term::unsigned_integer(m.sealed.size()));
   }
   std::optional<Done> run(Member& m, const Discard&) {
     m.candidate = Term();

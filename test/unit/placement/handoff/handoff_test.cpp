@@ -54,10 +54,10 @@ class LargeHandoffs : public Handoffs {
 // A graceful stop lost a state that did not fit one message.
 TEST_F(LargeHandoffs, OnePieceIsOnItsWayAtATime) {
   begin();
-  run("piece");
+  run("a:ReadPiece");
   std::string pieces;
   for (std::size_t sent = 0; sent <= kLargestWholeState; sent += kPieceBytes)
-    pieces += " piece next";
+    pieces += " a:ReadPiece piece b:WritePiece next";
   EXPECT_EQ(run("commit"), pieces.substr(1));
   run();
   EXPECT_EQ(outcome(), "ok");
@@ -77,7 +77,7 @@ TEST_F(LargeHandoffs, AMemberThatTakesNoPiecesGetsNone) {
   a.source.set_takes_pieces([](const Term&) { return false; });
   begin();
   EXPECT_EQ(run(), "offer b:Start started a:Pause a:Transfer abort a:Resume b:Discard");
-  EXPECT_EQ(outcome(), "the release there takes no state of more than 63 MiB");
+  EXPECT_EQ(outcome(), "the release there takes no state of this size");
 }
 
 // ---- between the languages -------------------------------------------------------------------

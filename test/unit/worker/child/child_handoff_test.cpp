@@ -147,17 +147,22 @@ TEST_F(NativeHandoff, AStateThatTheTargetCannotDecodeDoesNotMove) {
       return state;
     }
   };
+  const Term pid = start<Deep>(kA, "deep");
+  pause(pid);
+  EXPECT_NE(seal(pid).find("a member cannot receive"), std::string::npos) << outcome;
+  resume(pid);
+  EXPECT_EQ(ask(kA, pid, "count"), "ok: 1");
+}
+
+TEST_F(NativeHandoff, AStateOfTooManyElementsForOneMessageGoesInPieces) {
   struct Wide : Obedient {
     std::optional<Term> save_state() override {
       return Term::list(std::vector(1000, Term::string(std::string(9000, 'x'))));
     }
   };
-  for (const Term& pid : {start<Deep>(kA, "deep"), start<Wide>(kA, "wide")}) {
-    pause(pid);
-    EXPECT_NE(seal(pid).find("a member cannot receive"), std::string::npos) << outcome;
-    resume(pid);
-    EXPECT_EQ(ask(kA, pid, "count"), "ok: 1");
-  }
+  const Term pid = start<Wide>(kA, "wide");
+  pause(pid);
+  EXPECT_EQ(seal(pid), "{pieces,9003007}");
 }
 
 TEST_F(NativeHandoff, ItAnswersByTheWayInOnlyAndWhatWaitsGoesToTheNewCopyInOrder) {
@@ -286,7 +291,7 @@ TEST_F(NativeHandoff, AChildWithoutAConflictFunctionSaysThatItHasMergedNothing) 
   const Term pid = start<Obedient>(kA);
   pause(pid);
   as_parent(kA, [&](auto& context, auto& runtime) {
-    conflict_native(context, runtime, pid, integer(5), kLimit, noting());
+    conflict_native(context, runtime, pid, tuple(integer(5)), kLimit, noting());
   });
   settle();
   EXPECT_EQ(outcome, "false");

@@ -44,7 +44,8 @@ T from_row(std::string_view collection, const Term& key, const Term& stored) {
   mismatch.exactness = Mismatch::Exactness::preferred;
   mismatch.allows_absent_keys = true;
   std::optional<T> value = decode_as<T>(stored, mismatch);
-  const auto checked = value ? StoredForm::of(stored, saved_term(*value)) : Error{mismatch.text()};
+  const auto checked = value ? StoredForm::keep_for_row(collection, key, stored, saved_term(*value))
+                             : Error{mismatch.text()};
   if (checked) return *std::move(value);
 
   constexpr std::size_t kShown = 100;

@@ -13,15 +13,16 @@
 // | undefined                           | nil               | refused       |
 // | some keywords, in any order         | all, as declared  | refused       |
 // | a DateTime of another precision     | a DateTime        | refused       |
-// | a field of a later release          | no such key       | refused       |
+// | a field of a later release          | no such key       | kept          |
 //
-// Lists are stricter because an element that both moves and changes cannot be recognized. Such
-// an element can also gain nil for an absent optional key.
+// Lists are stricter because an element that both moves and changes is recognized only by a field
+// that has kept a value which no other element had, such as an id.
 //
 // An unknown field is also refused if its map lacks a declared one, since it may have been renamed.
 #pragma once
 
 #include <memory>
+#include <string_view>
 
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
@@ -34,6 +35,9 @@ class StoredForm {
   static Result<StoredForm> of(const Term& stored, const Term& encoded);
   // The same, but it keeps the fields that the type lacks, except in a takeover from a module.
   static Result<StoredForm> of_state(const Term& stored, const Term& encoded);
+  // The same for a row. The running handler keeps its form, in case that it puts the row again.
+  static Result<bool> keep_for_row(std::string_view collection, const Term& key, const Term& stored,
+                                   const Term& encoded);
   // Returns the term to save, given the encoding of the state as it is now.
   Term restore(Term current) const;
 

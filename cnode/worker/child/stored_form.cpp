@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <map>
 #include <optional>
 #include <string>
 #include <unordered_map>
@@ -61,6 +62,11 @@ bool has_tag(const Term& term) {
 bool is_field(const Term& map, const Term& key) {
   return key.is_atom() && !key.is_atom("__struct__") && !key.is_atom("__version__") &&
          !is_mapset_version(map, key);
+}
+
+Term module_of(const Term& map) {
+  const Term* const module = map.find("__struct__");
+  return module != nullptr ? *module : Term();
 }
 
 // ---- loading ---------------------------------------------------------------------------------
@@ -128,15 +134,17 @@ std::optional<FieldLoss> find_loss(const Term& stored, const Term& encoded, InLi
   return std::nullopt;
 }
 
-// Removes the fields that a later release has added outside of lists.
+// Removes the fields that a later release has added.
 Term without_later_fields(const Term& stored, const Term& encoded) {
   if (is_identical(stored, encoded) || has_tag(stored) || has_tag(encoded)) return stored;
-  if (stored.is_tuple() && encoded.is_tuple(stored.size())) {
+  const bool are_lists =
+      stored.is_proper_list() && encoded.is_proper_list() && stored.size() == encoded.size();
+  if (are_lists || (stored.is_tuple() && encoded.is_tuple(stored.size()))) {
     std::vector<Term> elements;
     elements.reserve(stored.size());
     for (std::size_t i = 0; i < stored.size(); ++i)
       elements.push_back(without_later_fields(stored[i], encoded[i]));
-    return Term::tuple(std::move(elements));
+    return are_lists ? Term::list(std::move(elements)) : Term::tuple(std::move(elements));
   }
   if (!stored.is_map() || !encoded.is_map()) return stored;
 
@@ -185,8 +193,11 @@ Term StatePart::restored_map() const {
       pairs.emplace_back(key, StatePart{*was, *loaded, value, upgrades}.restored());
     else if (!stays_absent) pairs.emplace_back(key, value);
   }
+  // A variant may hold another struct by now.
+  const bool is_same_struct = module_of(known) == module_of(current);
   for (const auto& [key, value] : given.pairs())
-    if (is_field(given, key) && known.find(key) == nullptr && current.find(key) == nullptr)
+    if (is_same_struct && is_field(given, key) && known.find(key) == nullptr &&
+        current.find(key) == nullptr)
       pairs.emplace_back(key, value);
   if (const Term* const version = is_set ? given.find("version") : nullptr)
     pairs.emplace_back(atom("version"), *version);
@@ -215,24 +226,71 @@ Term StatePart::restored_keywords(const Term& given, const Term& known) const {
   return Term::list(std::move(entries));
 }
 
-// An element is recognized by its value, and a changed one by its position.
+// Finds the element of a list from which a changed map has come, by the fields whose values no
+// other element had, as is the case with an id.
+class ElementFinder {
+ public:
+  explicit ElementFinder(const Term& list) {
+    for (std::size_t i = 0; i < list.size(); ++i) {
+      if (!list[i].is_map()) continue;
+      for (const auto& [key, value] : list[i].pairs())
+        if (const auto [owner, is_first] = owners_.try_emplace(tuple(key, value), i); !is_first)
+          owner->second.reset();
+    }
+  }
+
+  std::optional<std::size_t> origin_of(const Term& map, const std::vector<bool>& is_taken) const {
+    std::map<std::size_t, int> votes;
+    for (const auto& [key, value] : map.pairs()) {
+      const auto owner = owners_.find(tuple(key, value));
+      if (owner != owners_.end() && owner->second && !is_taken[*owner->second])
+        ++votes[*owner->second];
+    }
+    if (votes.empty()) return std::nullopt;
+    return std::ranges::max_element(votes, {}, [](const auto& each) { return each.second; })->first;
+  }
+
+ private:
+  std::unordered_map<Term, std::optional<std::size_t>> owners_;  // by {Key, Value}
+};
+
+// An element is recognized by its value, a changed one by its fields, and else by its position.
 Term StatePart::restored_list() const {
-  std::unordered_map<Term, std::vector<std::size_t>> positions;
-  for (std::size_t i = encoded.size(); i-- > 0;) positions[encoded[i]].push_back(i);
   std::vector<std::optional<std::size_t>> origins(current.size());
   std::vector<bool> is_taken(encoded.size());
-  for (std::size_t i = 0; i < current.size(); ++i) {
+  const auto match_by = [&](const auto& origin_of) {
+    for (std::size_t i = 0; i < current.size(); ++i) {
+      if (origins[i]) continue;
+      origins[i] = origin_of(i);
+      if (origins[i]) is_taken[*origins[i]] = true;
+    }
+  };
+
+  std::unordered_map<Term, std::vector<std::size_t>> positions;
+  for (std::size_t i = encoded.size(); i-- > 0;) positions[encoded[i]].push_back(i);
+  match_by([&](std::size_t i) -> std::optional<std::size_t> {
     const auto found = positions.find(current[i]);
-    if (found == positions.end() || found->second.empty()) continue;
-    origins[i] = found->second.back();
-    is_taken[found->second.back()] = true;
+    if (found == positions.end() || found->second.empty()) return std::nullopt;
+    const std::size_t first = found->second.back();
     found->second.pop_back();
-  }
+    return first;
+  });
+
+  std::optional<ElementFinder> finder;
+  match_by([&](std::size_t i) -> std::optional<std::size_t> {
+    if (!current[i].is_map()) return std::nullopt;
+    if (!finder) finder.emplace(encoded);
+    return finder->origin_of(current[i], is_taken);
+  });
+  match_by([&](std::size_t i) {
+    return i < encoded.size() && !is_taken[i] ? std::optional(i) : std::nullopt;
+  });
+
   std::vector<Term> elements;
+  elements.reserve(current.size());
   for (std::size_t i = 0; i < current.size(); ++i) {
-    const std::size_t from = origins[i].value_or(i);
-    const bool is_new = !origins[i] && (i >= encoded.size() || is_taken[i]);
-    elements.push_back(is_new ? current[i] : restored(stored[from], encoded[from], current[i]));
+    const std::optional<std::size_t> from = origins[i];
+    elements.push_back(from ? restored(stored[*from], encoded[*from], current[i]) : current[i]);
   }
   return Term::list(std::move(elements));
 }

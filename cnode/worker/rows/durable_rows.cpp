@@ -109,3 +109,18 @@ void delete_rows(std::string_view collection, const RowRange& range,
 }
 
 }  // namespace supervisorring::durable
+
+namespace supervisorring::detail {
+
+Result<bool> StoredForm::keep_for_row(std::string_view collection, const Term& key,
+                                      const Term& stored, const Term& encoded) {
+  if (of(stored, encoded)) return true;
+
+  Result<StoredForm> form = of_state(stored, encoded);
+  if (!form) return Error{form.error()};
+  durable::server_with_rows().keep_row_form(
+      durable::valid_name(row_format::name_of({atom(collection), key})), std::move(form).value());
+  return true;
+}
+
+}  // namespace supervisorring::detail

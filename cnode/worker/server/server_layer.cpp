@@ -132,10 +132,9 @@ void ServerLayer::load(GenServer& worker, const ServerRecord& record) {
 
   unclaimed_ = state;
   take_rows(record.term());
-  takes_over_ = record.is_takeover();
+  takes_over_ = takes_over_ || record.is_takeover();
   worker.load_state(has_version ? with_version(state, version) : state);
-  if (std::exchange(takes_over_, false) && !is_empty_state(state) &&
-      saves_nothing(worker, initial.has_value()))
+  if (record.is_takeover() && !is_empty_state(state) && saves_nothing(worker, initial.has_value()))
     throw GenServer::Exit{tuple(atom("bad_state"), binary(takeover::kSavesNothing))};
 }
 

@@ -59,7 +59,7 @@ class ServerLayer {
   void finish_setup(GenServer&);
   // Takes all but the state of a later record, whose state the worker has already.
   void take_rows(const Term& record);
-  // The worker is loading the state of a module (takeover.h).
+  // The worker has got the state of a module (takeover.h).
   bool takes_over() const { return takes_over_; }
   bool has_stepped() const { return has_stepped_; }
   static Term state_in(const Term& record);

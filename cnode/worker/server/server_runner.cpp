@@ -139,6 +139,7 @@ void ServerRunner::finish_job() {
   if (strand_.has_suspended_handler()) return report_suspension();
   // The job is finished after the last answer.
   if (awaits_rows() || (layer_->ends_with_step() && reads_replaced_rows([] {}))) return;
+  row_forms_.reset();
   bool goes_on = true;
   const auto crash =
       try_callback("save_state", [&] { goes_on = layer_->finish(*strand_.object()); });
@@ -197,7 +198,17 @@ void ServerRunner::run_effects(std::uint64_t count) {
 
 // ---- rows ------------------------------------------------------------------------------------
 
-void ServerRunner::change_row(Bytes name, const std::optional<Term>& value) {
+void ServerRunner::keep_row_form(Bytes name, detail::StoredForm form) {
+  if (!row_forms_) row_forms_ = std::make_unique<std::map<Bytes, detail::StoredForm>>();
+  row_forms_->insert_or_assign(std::move(name), std::move(form));
+}
+
+void ServerRunner::change_row(Bytes name, std::optional<Term> value) {
+  if (row_forms_ && row_forms_->contains(name)) {
+    if (value) value = row_forms_->at(name).restore(*value);
+    else row_forms_->erase(name);
+  }
+
   const ServerLayer::Phase phase = layer_ ? layer_->phase() : ServerLayer::Phase::in_init;
   // The upgraded state is not saved at once, and would not be saved together with these rows.
   if (phase == ServerLayer::Phase::loading)

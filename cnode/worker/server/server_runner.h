@@ -6,11 +6,13 @@
 
 #include <functional>
 #include <list>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "supervisorring/stored_form.h"
 #include "worker/child/child_runner.h"
 #include "worker/child/native_process.h"
 #include "worker/server/server_layer.h"
@@ -68,7 +70,9 @@ class ServerRunner final : public ChildRunner {
   bool post(const TablePost& operation);
   void after_save(std::function<void()> effect);
   // Without a value, the row is deleted.
-  void change_row(Bytes name, const std::optional<Term>& value);
+  void change_row(Bytes name, std::optional<Term> value);
+  // The row has fields that its C++ type lacks. They are put back if the handler changes it.
+  void keep_row_form(Bytes name, detail::StoredForm);
   // Takes what read_rows() has just given.
   void delete_rows(const Term& rows) { layer_->stage_deletions(rows); }
   // `then` gets the result of a RowRead. If the store refuses it, the handler crashes instead.
@@ -96,7 +100,8 @@ class ServerRunner final : public ChildRunner {
   std::optional<ServerLayer> layer_;
   std::unique_ptr<FirstInit> first_init_ = std::make_unique<FirstInit>();  // until it has ended
   std::unique_ptr<InitialRows> initial_rows_;  // It is null unless init() has put any.
-  std::vector<RequestId> row_reads_;           // the open ones
+  std::unique_ptr<std::map<Bytes, detail::StoredForm>> row_forms_;  // It is usually null.
+  std::vector<RequestId> row_reads_;                                // the open ones
 };
 
 }  // namespace supervisorring

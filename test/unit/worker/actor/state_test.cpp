@@ -49,8 +49,26 @@ TEST(StoredForm, AFieldOfALaterReleaseLastsAsLongAsItsStruct) {
   EXPECT_EQ(form->restore(changed), T("#{a => #{1 => {#{n => 5}}}, y => 3}"));
 }
 
-TEST(StoredForm, AnUnknownFieldIsRefusedInAListOrIfItMayBeARenamedOne) {
-  EXPECT_FALSE(detail::StoredForm::of_state(T("[#{n => 1, x => 2}]"), T("[#{n => 1}]")));
+TEST(StoredForm, AFieldOfALaterReleaseStaysWithItsElementOfAList) {
+  const auto form = detail::StoredForm::of_state(
+      T("[#{id => 1, n => 0, x => a}, #{id => 2, n => 0, x => b}, #{id => 3, n => 0, x => c}]"),
+      T("[#{id => 1, n => 0}, #{id => 2, n => 0}, #{id => 3, n => 0}]"));
+  ASSERT_TRUE(form);
+
+  EXPECT_EQ(form->restore(T("[#{id => 2, n => 0}, #{id => 3, n => 0}, #{id => 4, n => 0}]")),
+            T("[#{id => 2, n => 0, x => b}, #{id => 3, n => 0, x => c}, #{id => 4, n => 0}]"));
+  EXPECT_EQ(form->restore(T("[#{id => 4, n => 9}, #{id => 3, n => 8}, #{id => 2, n => 7}]")),
+            T("[#{id => 4, n => 9}, #{id => 3, n => 8, x => c}, #{id => 2, n => 7, x => b}]"));
+}
+
+TEST(StoredForm, AFieldOfALaterReleaseDoesNotPassToAnotherStruct) {
+  const auto form = detail::StoredForm::of_state(T("#{'__struct__' => open, x => 1}"),
+                                                 T("#{'__struct__' => open}"));
+  ASSERT_TRUE(form);
+  EXPECT_EQ(form->restore(T("#{'__struct__' => paid}")), T("#{'__struct__' => paid}"));
+}
+
+TEST(StoredForm, AnUnknownFieldIsRefusedIfItMayBeARenamedOne) {
   EXPECT_FALSE(detail::StoredForm::of_state(T("#{count => 7}"), T("#{value => 0}")));
 }
 

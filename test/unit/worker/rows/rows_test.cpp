@@ -209,7 +209,24 @@ AsServer with_line(const std::string& line, std::int64_t version) {
   return server;
 }
 
-TEST(Rows, AreRefusedIfTheirTypeWouldLoseAField) {
+struct Likes : Actor<Likes, Room> {
+  Task<void> like() {
+    Line line = *co_await durable::get_row<Line>("lines", 1);
+    line.likes = 1;
+    durable::put_row("lines", 1, line);
+  }
+  Task<Term> show() const { co_return *co_await durable::get_row("lines", 1); }
+};
+SR_HANDLERS(Likes, like, show);
+
+// After a rollback, each read of a row from the later release failed.
+TEST(Rows, KeepTheFieldsOfALaterRelease) {
+  TestWorker<Likes> chat(with_line(R"(#{author => <<"ada">>, likes => 0, pinned => true})", 2));
+  ask(chat, T("like"));
+  EXPECT_EQ(ask(chat, T("show")), T(R"(#{author => <<"ada">>, likes => 1, pinned => true})"));
+}
+
+TEST(Rows, AreRefusedIfAFieldMayHaveBeenRenamed) {
   TestWorker<Chat> chat(with_line(R"(#{author => <<"ada">>, pinned => true})", 2));
   EXPECT_EQ(text_of(ask(chat, T("{page, 2}"))),
             "the row 1 of lines: pinned: it would be dropped, since the C++ type lacks it");

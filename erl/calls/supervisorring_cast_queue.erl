@@ -17,6 +17,9 @@
                 held = 0 :: non_neg_integer(), % by hold/3, since a cast last left the queue
                 courier = none :: none | pid()}).
 
+%% The entry in the dictionary spares all other callers the look-up, and even a function call.
+-define(IS_USED, (get(?MODULE) =:= used)).
+
 %% Delivers one cast, and waits until it is on its way to an instance.
 -type deliver() :: fun((Request :: term()) -> ok).
 
@@ -30,7 +33,7 @@ new() ->
 %% A client that has not started the application has no table, and waits.
 -spec cast(supervisorring:child_name(), Request :: term(), deliver()) -> ok.
 cast(Name, Request, Deliver) ->
-    case courier(Name) =:= none andalso send_directly(Name, Request) of
+    case (?IS_USED andalso own_queue(Name)) =:= false andalso send_directly(Name, Request) of
         true -> ok;
         false ->
             try enqueue(ets:whereis(?MODULE), Name, Request, Deliver, 0)
@@ -48,36 +51,29 @@ hold(Name, Request, Deliver) ->
 %% Tells whether the caller's courier has made no progress since hold/3.
 -spec is_holding(supervisorring:child_name()) -> boolean().
 is_holding(Name) ->
-    case own_queue(Name) of
+    case ?IS_USED andalso own_queue(Name) of
         #queue{held = Held} -> Held > 0;
-        none -> false
+        false -> false
     end.
 
 %% Waits until the caller's earlier casts to the child have left.
 -spec await(supervisorring:child_name(), timeout()) -> none | done | timeout.
 await(Name, Timeout) ->
-    case courier(Name) of
-        none -> none;
-        Courier ->
+    case ?IS_USED andalso own_queue(Name) of
+        false -> none;
+        #queue{courier = Courier} ->
             Monitor = monitor(process, Courier),
             receive {'DOWN', Monitor, _, _, _} -> done
             after Timeout -> demonitor(Monitor, [flush]), timeout
             end
     end.
 
-courier(Name) ->
-    case own_queue(Name) of
-        #queue{courier = Courier} -> Courier;
-        none -> none
-    end.
-
-%% The entry in the dictionary spares all other callers the look-up.
 own_queue(Name) ->
-    try get(?MODULE) =:= used andalso ets:lookup(?MODULE, {self(), Name}) of
+    try ets:lookup(?MODULE, {self(), Name}) of
         [Queue] -> Queue;
-        _ -> none
+        [] -> false
     catch
-        error:badarg -> none
+        error:badarg -> false
     end.
 
 %% The ticket makes a handoff or a passivation wait until the cast is in the mailbox.

@@ -21,6 +21,8 @@
 -define(NOTE_MS, 31000).
 -define(POLL_MS, 10).
 -define(ASK_MS, 500).
+%% Every request asks this, and hardly any caller has a note.
+-define(HAS_NOTES, (get(?MODULE) =/= undefined)).
 
 %% Notes that a cast waits at that owner for a child that does not run.
 -spec waits_at(name(), node()) -> ok.
@@ -42,7 +44,7 @@ taken_by(Name, Gate) ->
     end.
 
 -spec is_noted(name()) -> boolean().
-is_noted(Name) -> note(Name) =/= none.
+is_noted(Name) -> ?HAS_NOTES andalso note(Name) =/= none.
 
 %% Returns the member whose gate still holds the caller's casts. It waits while they are passed on.
 -spec holder(name(), supervisorring_deadline:t()) -> {gate, node()} | none | timeout.
@@ -51,7 +53,7 @@ holder(Name, Until) -> poll(Name, Until, [passing_on]).
 %% Waits until no gate holds them.
 -spec await(name(), supervisorring_deadline:t()) -> none | done | timeout.
 await(Name, Until) ->
-    case is_noted(Name) andalso poll(Name, Until, [passing_on, holding]) of
+    case ?HAS_NOTES andalso is_noted(Name) andalso poll(Name, Until, [passing_on, holding]) of
         false -> none;
         none -> done;
         _ -> timeout
@@ -60,13 +62,13 @@ await(Name, Until) ->
 %% Has the caller's courier wait in its place, before the casts that the caller gives it next.
 -spec hand_over(name()) -> ok.
 hand_over(Name) ->
-    case note(Name) of
-        none ->
-            ok;
+    case ?HAS_NOTES andalso note(Name) of
         #note{until = Until} = Note ->
             forget(Name),
             Await = fun(Given) -> store(Name, Given), _ = await(Name, Until), forget(Name) end,
-            supervisorring_cast_queue:hold(Name, Note, Await)
+            supervisorring_cast_queue:hold(Name, Note, Await);
+        _ ->
+            ok
     end.
 
 -spec forget(name()) -> ok.

@@ -424,9 +424,15 @@ invoke({saved, {Kind, Bytes}}, #handler{child = Child} = Handler) ->
     Message = supervisorring_structs:complete(binary_to_term(Bytes)),
     span(case Kind of cast -> handle_cast; info -> handle_info end, [Message], Handler).
 
+%% Without a tracer, each request is spared the garbage of the fun and the map.
 span(Function, Args, #handler{module = Module, state = State} = Handler) ->
-    Run = fun() -> returned(Module, Function, Args ++ [State]) end,
-    traced(callback, #{callback => Function, message => hd(Args)}, Run, Handler).
+    case supervisorring_emitter:is_loaded() of
+        true ->
+            Run = fun() -> returned(Module, Function, Args ++ [State]) end,
+            traced(callback, #{callback => Function, message => hd(Args)}, Run, Handler);
+        false ->
+            returned(Module, Function, Args ++ [State])
+    end.
 
 %% A tracer replaces the meta when the span starts.
 traced(Span, Details, Run, #handler{module = Module, child = {Sup, Id}}) ->

@@ -3,9 +3,14 @@
 #include <cxxabi.h>
 #include <dlfcn.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <exception>
+#include <fstream>
+#include <iostream>
+#include <iterator>
 #include <memory>
+#include <optional>
 
 #include "program/files/trusted_file.h"
 #include "program/files/typed_values.h"
@@ -30,8 +35,20 @@ void* open_workers(const std::string& file) {
   return ::dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
 }
 
+// A flag that changes the types of libstdc++ leaves its trace in the file's mangled names.
+std::optional<std::string> flag_with_another_abi([[maybe_unused]] const std::string& file) {
+#ifdef __GLIBCXX__
+  std::ifstream in(file, std::ios::binary);
+  const std::string bytes(std::istreambuf_iterator<char>(in), {});
+  if (bytes.find("St7__debug") != std::string::npos) return "-D_GLIBCXX_DEBUG";
+  if (bytes.find("St3__1") != std::string::npos) return "-stdlib=libc++";
+  if (bytes.find("_ZNSs") != std::string::npos) return "-D_GLIBCXX_USE_CXX11_ABI=0";
+#endif
+  return std::nullopt;
+}
+
 // Each system words a missing symbol differently, but all give its mangled name.
-std::string explain_loader_error(std::string error) {
+std::string explain_loader_error(std::string error, const std::string& file) {
   std::string symbol;
   for (auto at = error.find("_Z"); at != std::string::npos; at = error.find("_Z", at + 1)) {
     const std::string mangled = error.substr(at, error.find_first_of(" ,:'\n", at) - at);
@@ -45,13 +62,18 @@ std::string explain_loader_error(std::string error) {
   // The loader fails before the version can be read, for a symbol of ours that is gone. The first
   // digits of a mangled name belong to its outermost scope.
   const std::size_t ours = symbol.find("14supervisorring");
-  if (ours != std::string::npos && ours == symbol.find_first_of("0123456789"))
+  if (ours != std::string::npos && ours == symbol.find_first_of("0123456789")) {
+    if (const auto flag = flag_with_another_abi(file))
+      return error + "; " + *flag +
+             " changes the ABI of the standard library, so compile it without that flag";
     return error + "; it was built against ABI version (unknown), this program has " +
            std::to_string(kWorkersAbi) + ": build it again";
+  }
   if (error.find("undefined symbol") != std::string::npos)
     return error + "; link the source or the library that defines it";
   if (error.find("GLIBCXX_") != std::string::npos || error.find("CXXABI_") != std::string::npos)
-    return error + "; its compiler is newer than the system's, so link it with -static-libstdc++";
+    return error +
+           "; its compiler is newer than this system's libstdc++, so build it on such a system";
   return error;
 }
 
@@ -72,7 +94,7 @@ Result<std::vector<std::string>> load_workers_file(const std::string& path,
   if (::stat(file.c_str(), &status) == 0)  // if not, the loader says why
     if (const auto who = who_else_writes(status, file)) return fail(*who);
   void* const handle = os::load_private_copy(file, open_workers);
-  if (handle == nullptr) return fail(explain_loader_error(loader_error()));
+  if (handle == nullptr) return fail(explain_loader_error(loader_error(), file));
   if (::dlsym(handle, kLibrarySymbol) != nullptr)
     return fail(
         "it contains the library, which this program has already: link it with nothing, or with "
@@ -102,6 +124,21 @@ Result<std::string> WorkerLibraries::load(const std::string& path) {
     for (const std::string& name : *names) note(name, file);
   }
   return path;
+}
+
+ExitStatus run_test_library(const std::string& file, std::vector<std::string> arguments) {
+  void* const handle = open_workers(file);
+  void* const entry = handle == nullptr ? nullptr : ::dlsym(handle, "supervisorring_test_main");
+  if (entry == nullptr) {
+    std::cerr << "cannot load tests: " << explain_loader_error(loader_error(), file) << '\n';
+    return ExitStatus::workers;
+  }
+
+  arguments.insert(arguments.begin(), file);
+  std::vector<char*> argv(arguments.size() + 1);
+  std::ranges::transform(arguments, argv.begin(), [](std::string& each) { return each.data(); });
+  std::exit(reinterpret_cast<int (*)(int, char**)>(entry)(static_cast<int>(arguments.size()),
+                                                          argv.data()));
 }
 
 void WorkerLibraries::note(const std::string& name, const std::string& file) {

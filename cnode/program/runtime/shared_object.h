@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "supervisorring/exit_status.h"
 #include "supervisorring/result.h"
 #include "supervisorring/worker.h"
 
@@ -31,5 +32,9 @@ class WorkerLibraries {
   std::map<std::string, std::string> files_by_name_;
   std::vector<std::string> warnings_;
 };
+
+// Runs the `main` of a library that is linked with scripts/test-entry.c, and exits with its result.
+// So unit tests find TestWorker in this program. It returns only if the file does not load.
+ExitStatus run_test_library(const std::string& file, std::vector<std::string> arguments);
 
 }  // namespace supervisorring

@@ -163,7 +163,7 @@ the_help_has_every_command(_Config) ->
          [Flags, Example] = string:split(Own, ["Example:\n  ringnode ", Command]),
          [?assertNotEqual(nomatch, string:find(Flags, Flag), Flag)
           || <<"--", _, _/binary>> = Flag <- string:lexemes(Example, " \n")]
-     end || [Command] <- Commands -- [["port"], ["host"], ["unlocked"]]].
+     end || [Command] <- Commands -- [["port"], ["host"], ["gtest"], ["unlocked"]]].
 
 %% Some pages are full by their number of states, and some by their bytes.
 states_are_read_in_pages(Config) ->

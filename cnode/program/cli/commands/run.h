@@ -7,6 +7,7 @@
 #include "program/cli/run_command.h"
 #include "program/files/data_directory.h"
 #include "program/runtime/port_program.h"
+#include "program/runtime/shared_object.h"
 #include "program/runtime/worker_program.h"
 
 namespace supervisorring::commands {
@@ -93,6 +94,16 @@ inline Action add_host(CLI::App& command) {
   command.add_option("--log-level", *log_level);
 
   return [=] { return run_worker_process(*libraries, *log_level); };
+}
+
+// The flag is that of the workers, so that the static binary hands over to ringnode-glibc.
+inline Action add_gtest(CLI::App& command) {
+  const auto library = std::make_shared<std::string>();
+  const auto arguments = std::make_shared<std::vector<std::string>>();
+  command.add_option("--workers", *library)->required();
+  command.add_option("Argument", *arguments);
+
+  return [=] { return run_test_library(*library, *arguments); };
 }
 
 // Like `port`, this is only for the OTP application, which cannot call flock(2).

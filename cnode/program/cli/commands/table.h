@@ -85,6 +85,7 @@ inline constexpr auto kCommands = std::to_array<Command>({
 
     {"port", "", "run as the port program of a BEAM node (internal)", "", add_port},
     {"host", "", "run the C++ children of a BEAM node (internal)", "", add_host},
+    {"gtest", "", "run a library of mix supervisorring.test (internal)", "", add_gtest},
     {"unlocked", "", "exit with 0 if no node runs in a data directory", "", add_unlocked},
 });
 

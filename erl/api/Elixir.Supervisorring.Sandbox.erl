@@ -34,7 +34,8 @@
 %% <li>Tasks, `Process.send_after/3', the timeout of a callback and idempotency keys go by real
 %%   time.</li>
 %% <li>The option `max_active' does not apply, and dead letters cannot be retried or dropped.</li>
-%% <li>It cannot run a C++ class. Name a module that stands in for it.</li>
+%% <li>It cannot run a C++ class. Name a module that stands in for it, or leave its supervisor
+%%   out, so that its calls reach the ring.</li>
 %% </ul>
 -module('Elixir.Supervisorring.Sandbox').
 

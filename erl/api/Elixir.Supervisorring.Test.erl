@@ -17,6 +17,8 @@
 %%
 %% To test several servers together, use `Supervisorring.Sandbox'. This module has these limits:
 %% <ul>
+%% <li>It cannot run a C++ class, and raises for one. Call that on the ring of the test node, or
+%%   use `mix supervisorring.test'.</li>
 %% <li>It does not run `upgrade/2' on `:restore', so call that function directly.</li>
 %% <li>It delivers no saved messages. A `GenServer.cast/2' reaches the same handler, but `postpone'
 %%   raises there. In a timer's handler, `postpone' works.</li>
@@ -83,6 +85,7 @@ start_link(Options) ->
                     [Name, ?OPTIONS])
      || {Name, _} <- Options, not lists:member(Name, ['$callers' | ?OPTIONS])],
     #{start := Start} = spec(Options),
+    check_module(Start),
     Whole = [{[], State} || {restore, State} <- Options],
     Saved = maps:from_list(Whole ++ proplists:get_value(restore_parts, Options, [])),
     supervisorring_test_store:start(Start, Saved, proplists:get_value(checkpoint, Options, ok)).
@@ -157,6 +160,18 @@ timers(Pid) -> supervisorring_test_server:timers(Pid).
 %% Exits with `{reason, _}' if a handler crashes, and that timer stays due.
 -spec advance(pid(), Milliseconds :: non_neg_integer()) -> ok.
 advance(Pid, Milliseconds) -> supervisorring_test_server:advance(Pid, Milliseconds).
+
+check_module({supervisorring_test_server, start_link, [Module | _]}) ->
+    check_module(supervisorring_code:is_server(Module), Module);
+check_module({Module, _Function, _Arguments}) ->
+    check_module(code:which(Module) =/= non_existing, Module).
+
+check_module(true, _Module) ->
+    ok;
+check_module(false, Module) ->
+    error({supervisorring, {not_a_server, Module},
+           {expected, <<"a module; call a C++ class on the ring of the test node, or run it in a "
+                        "TestWorker with mix supervisorring.test">>}}).
 
 spec(Options) when is_list(Options) ->
     spec(maps:from_list(Options));

@@ -69,7 +69,8 @@ check({Sup, Module}) when is_atom(Sup), is_atom(Module) ->
         true -> ok;
         false ->
             refuse({not_a_server, Module},
-                   <<"the module of a server on demand; a C++ class needs a stand-in">>)
+                   <<"the module of a server on demand; for a C++ class, name a module that stands "
+                     "in for it, or leave its supervisor out, so that its calls reach the ring">>)
     end;
 check(Other) ->
     refuse({bad_supervisor, Other}, <<"a pair of a name and a module">>).

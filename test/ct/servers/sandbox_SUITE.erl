@@ -487,6 +487,9 @@ bad_input_is_named(_Config) ->
      || {What, Given} <- [{already_in_a_sandbox, []}, {{not_a_server, seats}, [{shows, seats}]},
                           {{not_a_server, lists}, [{a, lists}]}, {{bad_supervisor, a}, [a]},
                           {{bad_supervisors, a}, a}]],
+    [?assertError({supervisorring, {not_a_server, seats}, {expected, _}},
+                  'Elixir.Supervisorring.Test':start_link([{Kind, seats}]))
+     || Kind <- [server, child]],
     [?assertError({supervisorring, {bad_option, Bad}, _}, supervisorring_sandbox:start([], Bad))
      || Bad <- [[{strict, 1}], [{stict, true}], strict]],
     [?assertError({supervisorring, {bad_process, Bad}, _},

@@ -11,7 +11,8 @@ defmodule Mix.Tasks.Compile.Ringnode do
   def run(_args) do
     prebuilt = Application.get_env(:supervisorring, :prebuilt, [])
     environment = for {key, value} <- prebuilt, do: {String.upcase("supervisorring_#{key}"), value}
-    options = [into: IO.stream(), stderr_to_stdout: true, env: environment]
+    device = if Mix.shell() == Mix.Shell.Quiet, do: :stderr, else: :stdio
+    options = [into: IO.stream(device, :line), stderr_to_stdout: true, env: environment]
     {_, status} = System.cmd("sh", ["scripts/program" | workers_files()], options)
     if status != 0, do: Mix.raise("supervisorring: there is no C++ program; see above")
     Mix.Project.build_structure()
@@ -50,10 +51,28 @@ defmodule Mix.Tasks.Compile.Chunks do
   @impl true
   def run(_args) do
     environment = [{"REBAR_BARE_COMPILER_OUTPUT_DIR", Mix.Project.app_path()}]
+    # These are meant for the user's node, whose name is taken.
+    environment = environment ++ for(name <- ~w(ERL_FLAGS ERL_AFLAGS ERL_ZFLAGS), do: {name, nil})
+
     if escript = System.find_executable("escript"),
       do: System.cmd(escript, ["scripts/docs.escript"], into: IO.stream(), env: environment)
 
     :ok
+  end
+end
+
+defmodule Mix.Tasks.Compile.KeptWorkers do
+  @moduledoc false
+  use Mix.Task.Compiler
+
+  @compile {:no_warn_undefined, :supervisorring_mix}
+
+  # This serves the projects that do not list our compiler, since Mix always compiles a path.
+  @impl true
+  def run(_args) do
+    Code.prepend_path(Mix.Project.compile_path())
+    :supervisorring_mix.restore_dependencies()
+    :noop
   end
 end
 
@@ -73,7 +92,7 @@ defmodule Supervisorring.MixProject do
       language: :erlang,
       erlc_paths: ["erl"],
       erlc_include_path: "erl",
-      compilers: [:ringnode, :erlang, :app, :chunks],
+      compilers: [:ringnode, :erlang, :app, :chunks, :kept_workers],
       elixir: "~> 1.14",
       package: package(),
       docs: &docs/0,

@@ -1,12 +1,14 @@
 %% Where the libraries are that supervisorring_compiler has built, and whether one has changed.
 %%
-%% An application's library is priv/workers/APP.so. An empty file beside it marks it as ours, since
-%% a project may have had other libraries in that folder all along.
+%% An application's library is priv/workers/APP.so. A file beside it marks it as ours, since a
+%% project may have had other libraries in that folder all along. That file is empty, or has the
+%% path of the sanitizer's runtime that the library needs.
 -module(supervisorring_workers).
 
 -include_lib("kernel/include/file.hrl").
 
 -export([library/2, mark/1, discover/0, discovered/0, stamps/1, may_have_class/1]).
+-export([environment/1, sanitizer_environment/1]).
 
 -type stamp() :: {Inode :: integer(), Size :: integer(), ModifiedAt :: integer()} | missing.
 -export_type([stamp/0]).
@@ -16,8 +18,27 @@
 -spec library(Priv :: binary(), App :: atom()) -> binary().
 library(Priv, App) -> <<Priv/binary, "/workers/", (atom_to_binary(App))/binary, ".so">>.
 
--spec mark(Library :: binary()) -> binary().
-mark(Library) -> <<Library/binary, ?MARK>>.
+-spec mark(Library :: file:filename_all()) -> file:filename_all().
+mark(Library) when is_binary(Library) -> <<Library/binary, ?MARK>>;
+mark(Library) -> Library ++ ?MARK.
+
+%% Returns the variables for a process that loads these libraries.
+-spec environment([file:filename_all()]) -> [{string(), string()}].
+environment(Libraries) ->
+    Runtimes = [Runtime || Library <- Libraries, {ok, Runtime} <- [file:read_file(mark(Library))],
+                           Runtime =/= <<>>],
+    sanitizer_environment(hd(Runtimes ++ [<<>>])).
+
+%% guides/cpp/debugging-cpp.md gives the reasons. The leak check of g++ 12 can crash unless it
+%% ignores thread-local storage. The user's values follow, so that their options win.
+-spec sanitizer_environment(Runtime :: binary()) -> [{string(), string()}].
+sanitizer_environment(<<>>) ->
+    [];
+sanitizer_environment(Runtime) ->
+    [{Name, lists:append([Ours, ":", os:getenv(Name, "")])}
+     || {Name, Ours} <- [{"LD_PRELOAD", unicode:characters_to_list(Runtime)},
+                         {"ASAN_OPTIONS", "abort_on_error=1:intercept_tls_get_addr=0"},
+                         {"TSAN_OPTIONS", "ignore_interceptors_accesses=1"}]].
 
 %% Searches the code path, since an application that depends on this one may not be loaded yet.
 -spec discover() -> ok.

@@ -9,12 +9,17 @@
 %% ]
 %% '''
 %% It builds the `.cpp', `.cc' and `.cxx' files below `c_src/' into `priv/workers/APP.so', with
-%% `-O2 -g'. Exactly one of them has `SUPERVISORRING_WORKERS'. Each application of an umbrella, and
-%% each dependency, can have its own library.
+%% `-O2 -g'. Exactly one of them has `SUPERVISORRING_WORKERS'. If they call a C function that no
+%% linked library has, it also compiles all `.c' files there, as C. Each application of an umbrella,
+%% and each dependency, can have its own library.
 %%
-%% The options `cxxflags' and `ldflags' are empty by default. Each is a list, or one string as from
-%% `pkg-config'. They follow the flags of the variables `CPPFLAGS', `CXXFLAGS' and `LDFLAGS'. The
-%% variable `CXX' names the compiler.
+%% The option `sources' names the C and C++ files instead, for example to leave out a NIF. It is a
+%% list of files, folders and wildcards, such as `["c_src/*.cpp", "c_src/miniz"]'.
+%%
+%% The options `cxxflags', `cflags' and `ldflags' are empty by default. Each is a list, or one
+%% string as from `pkg-config'. They follow the flags of the variables `CPPFLAGS', `CXXFLAGS',
+%% `CFLAGS' and `LDFLAGS'. C files also get the include paths, macros and sanitizers of the C++
+%% flags. The variables `CXX' and `CC' name the compilers.
 %%
 %% The build loads the library once, so `SUPERVISORRING_WORKERS' also runs on the build machine,
 %% unless the flags have `-fsanitize'. A library that does not compile or load fails the build, and
@@ -29,63 +34,47 @@
 -recursive(true).
 
 %% @doc Compiles what has changed, and reloads the workers of this node with
-%% `:supervisorring_reload.workers/0'. After a change of system headers, pass `--force' to compile
-%% everything.
+%% `:supervisorring_reload.workers/0'. After a change of the headers in `/usr/include', pass
+%% `--force' to compile everything.
 %%
-%% Returns `{:ok, []}', or `{:noop, []}' if nothing has changed. After a failure it prints the
-%% cause, and returns `{:error, []}'.
--spec run(Arguments :: [binary()]) -> {ok | noop | error, Diagnostics :: []}.
+%% Returns `:ok', `:noop' or `:error' with the diagnostics, which include the warnings of unchanged
+%% files. With `--warnings-as-errors', any warning fails the build. It is a warning that there is no
+%% source, unless you set `sources: []'.
+-spec run(Arguments :: [binary()]) -> {ok | noop | error, Diagnostics :: [map()]}.
 run(Arguments) ->
     %% `recompile' in an umbrella enables only the compilers that its root names.
     _ = supervisorring_elixir:call('Elixir.Mix.Task', reenable, [<<"compile.supervisorring">>]),
-    _ = mix_project(ensure_structure),
+    supervisorring_mix:prepare(),
 
-    case supervisorring_compiler:compile(project(lists:member(<<"--force">>, Arguments))) of
-        {error, Why} -> complain(Why), {error, []};
-        Status -> {reload(Status), []}
-    end.
+    Compile = fun() -> supervisorring_compiler:compile(supervisorring_mix:project(Arguments)) end,
+    {Status, Diagnostics} =
+        supervisorring_build:then(supervisorring_mix:restore_dependencies(), Compile),
+    IsRefused = Diagnostics =/= [] andalso lists:member(<<"--warnings-as-errors">>, Arguments),
+    {finish(Status, IsRefused), lists:map(fun supervisorring_mix:diagnostic/1, Diagnostics)}.
 
 %% @doc Deletes what `run/1' has written, and returns `:ok'. `mix clean' calls it.
 -spec clean() -> ok.
-clean() -> supervisorring_compiler:clean(project(false)).
+clean() -> supervisorring_compiler:clean(supervisorring_mix:project([])).
 
-%% An editor or another terminal may have built the library, so this also follows a `noop'.
--spec reload(ok | noop) -> ok | noop.
-reload(Status) ->
+-spec finish(ok | noop | error, IsRefused :: boolean()) -> ok | noop | error.
+finish(error, _IsRefused) ->
+    error;
+finish(_Status, true) ->
+    _ = supervisorring_build:complain(error, "the warnings above fail --warnings-as-errors"),
+    error;
+finish(Status, false) ->
+    %% An editor or another terminal may have built the library, so this also follows a `noop'.
     case supervisorring_reload:workers() of
         ok ->
-            io:put_chars("Reloaded the C++ workers, which restart from their saved states\n");
+            _ = supervisorring_mix:tell(
+                    "Reloaded the C++ workers, which restart from their saved states"),
+            ok;
         noop ->
             Status;
         {error, Why} ->
-            complain(["the C++ workers are not reloaded: ", Why]),
+            _ = supervisorring_build:complain(error, ["the C++ workers are not reloaded: ", Why]),
             Status
     end.
-
--spec complain(iodata()) -> ok.
-complain(Why) -> supervisorring_command:say(standard_error, ["supervisorring: ", Why]).
-
--spec project(Force :: boolean()) -> supervisorring_compiler:project().
-project(Force) ->
-    Config = mix_project(config),
-    #{app => proplists:get_value(app, Config),
-      options => proplists:get_value(supervisorring, Config, []),
-      package => package(),
-      priv => filename:join(mix_project(app_path), "priv"),
-      objects => filename:join(mix_project(manifest_path), "supervisorring"),
-      force => Force}.
-
--spec package() -> binary().
-package() ->
-    case mix_project(deps_paths) of
-        #{supervisorring := Folder} -> Folder;
-        #{} ->
-            Why = <<"the compiler :supervisorring needs :supervisorring in this project's deps">>,
-            supervisorring_elixir:call('Elixir.Mix', raise, [Why])
-    end.
-
--spec mix_project(Function :: atom()) -> term().
-mix_project(Function) -> supervisorring_elixir:call('Elixir.Mix.Project', Function, []).
 
 %% @private
 -spec '__info__'(atom()) -> term().

@@ -2,7 +2,7 @@
 %% has to be valid UTF-8.
 -module(supervisorring_command).
 
--export([run/1, show/1, find/1, bytes/1, say/2]).
+-export([run/1, run/2, show/1, attach/1, find/1, bytes/1, text/1, say/2]).
 
 %% The program's path, and its arguments.
 -type t() :: [file:filename_all(), ...].
@@ -12,19 +12,36 @@
 %% A shell's status for a program that it cannot start.
 -define(NOT_STARTED, 127).
 
+%% The output is in English, since the build reads it.
 -spec run(t()) -> {Status :: non_neg_integer(), Output :: binary()}.
-run(Command) -> run(Command, fun(Output, More) -> <<Output/binary, More/binary>> end).
+run(Command) -> run(Command, [{"LANGUAGE", "en"}]).
+
+-spec run(t(), Environment :: [{string(), string()}]) -> {non_neg_integer(), binary()}.
+run(Command, Environment) ->
+    Append = fun(Output, More) -> <<Output/binary, More/binary>> end,
+    run(Command, [{env, Environment}, stderr_to_stdout], Append).
 
 %% Prints the output as it comes.
 -spec show(t()) -> Status :: non_neg_integer().
 show(Command) ->
-    {Status, Error} = run(Command, fun(Output, More) -> say(standard_io, More), Output end),
+    Print = fun(Output, More) -> say(standard_error, More), Output end,
+    {Status, Error} = run(Command, [stderr_to_stdout], Print),
     say(standard_error, Error),
     Status.
 
--spec run(t(), reader()) -> {non_neg_integer(), binary()}.
-run([Program | Arguments], Read) ->
-    Options = [{args, Arguments}, exit_status, stderr_to_stdout, binary],
+%% Gives the program this VM's terminal. Ctrl-C does not reach it there, so a shell kills it when
+%% the VM's pipe closes.
+-spec attach(t()) -> Status :: non_neg_integer().
+attach(Command) ->
+    Script = "\"$@\" 3<&- 4>&- & program=$!; { read -r _ <&3; kill -9 $program; } 4>&- & "
+             "wait $program; status=$?; kill $! 2>/dev/null; exit $status",
+    Ignore = fun(Output, _More) -> Output end,
+    {Status, _} = run(["/bin/sh", "-c", Script, "sh" | Command], [nouse_stdio], Ignore),
+    Status.
+
+-spec run(t(), PortOptions :: [term()], reader()) -> {non_neg_integer(), binary()}.
+run([Program | Arguments], PortOptions, Read) ->
+    Options = [{args, Arguments}, exit_status, binary | PortOptions],
     try open_port({spawn_executable, Program}, Options) of
         Port -> collect(Port, Read, <<>>)
     catch
@@ -59,12 +76,19 @@ find(Name) ->
 bytes(Name) when is_binary(Name) -> Name;
 bytes(Name) -> unicode:characters_to_binary(Name, unicode, file:native_name_encoding()).
 
+%% Bytes that are no UTF-8 are read as Latin-1.
+-spec text(iodata()) -> unicode:unicode_binary().
+text(Data) ->
+    Bytes = iolist_to_binary(Data),
+    case unicode:characters_to_binary(Bytes) of
+        Bytes -> Bytes;
+        _ -> unicode:characters_to_binary(Bytes, latin1)
+    end.
+
 %% Prints whole lines, or nothing.
 -spec say(standard_io | standard_error, iodata()) -> ok.
 say(Device, Lines) ->
-    Bytes = iolist_to_binary(Lines),
-    Text = case unicode:characters_to_list(Bytes) of
-               Valid when is_list(Valid) -> Valid;
-               _ -> binary_to_list(Bytes)
-           end,
-    io:put_chars(Device, [[string:chomp(Text), "\n"] || Text =/= []]).
+    case text(Lines) of
+        <<>> -> ok;
+        Text -> io:put_chars(Device, [string:chomp(Text), "\n"])
+    end.

@@ -4,16 +4,15 @@
 %% another tool stays as it is.
 -module(supervisorring_compile_commands).
 
--export([write/2, delete/0]).
+-export([write/1, delete/0]).
 
 -define(NAME, "compile_commands.json").
 %% Other tools do not begin with this key on the first line.
--define(START, "[{\"file\": \"c_src/").
+-define(START, "[{\"file\": \"").
 
--spec write(supervisorring_command:t(), Sources :: [binary()]) -> ok.
-write(Command, Sources) ->
-    Json = iolist_to_binary(["[", lists:join(",\n ", [entry(Command, Each) || Each <- Sources]),
-                             "]\n"]),
+-spec write([{Source :: binary(), supervisorring_command:t()}]) -> ok.
+write(Commands) ->
+    Json = iolist_to_binary(["[", lists:join(",\n ", lists:map(fun entry/1, Commands)), "]\n"]),
     _ = case file:read_file(?NAME) of
             {ok, Old} when Old =/= Json -> is_ours(Old) andalso file:write_file(?NAME, Json);
             {error, enoent} -> file:write_file(?NAME, Json);
@@ -31,8 +30,8 @@ delete() ->
 -spec is_ours(binary()) -> boolean().
 is_ours(Json) -> lists:prefix(?START, binary_to_list(Json)).
 
--spec entry(supervisorring_command:t(), Source :: binary()) -> iolist().
-entry(Command, Source) ->
+-spec entry({Source :: binary(), supervisorring_command:t()}) -> iolist().
+entry({Source, Command}) ->
     {ok, Folder} = file:get_cwd(),
     Arguments = lists:map(fun quoted/1, Command ++ ["-c", Source]),
     ["{\"file\": ", quoted(Source), ",\n  \"directory\": ", quoted(Folder),

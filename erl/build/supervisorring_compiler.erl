@@ -1,26 +1,32 @@
 %% Compiles an application's c_src/ into one library of C++ workers, for Mix and rebar3.
 %%
-%% It runs in the application's folder. A library takes the place of the last one only when ringnode
-%% has loaded it, so a failed build changes nothing for a node that runs or restarts.
+%% It runs in the application's folder, and prints each error and warning that it returns. A library
+%% takes the place of the last one only when ringnode has loaded it, so a failed build changes
+%% nothing for a node that runs or restarts.
 -module(supervisorring_compiler).
 
--export([compile/1, clean/1]).
+-export([compile/1, clean/1, restore/1]).
 
--import(supervisorring_toolchain, [fail/1, checked/2]).
+-import(supervisorring_toolchain, [checked/2]).
 
 %% `package' is the folder with supervisorring's sources, and `objects' one for this module's files.
-%% `options' is the entry `supervisorring' of the project's mix.exs or rebar.config.
+%% `options' is the entry `supervisorring' of the project's mix.exs or rebar.config. `is_fetched'
+%% holds for a dependency that Mix may not compile again. `tell' prints a line of progress.
 -type project() :: #{app := atom(), package := binary(), priv := binary(), objects := binary(),
-                     options := term(), force := boolean()}.
--type result() :: ok | noop | {error, Why :: iodata()}.
--export_type([project/0, result/0]).
+                     options := term(), force := boolean(), is_fetched := boolean(),
+                     repeats_warnings := boolean(), tell := fun((iodata()) -> term())}.
+-export_type([project/0]).
 
--spec compile(project()) -> result().
-compile(Project) ->
-    attempt(fun() ->
-        case files("c_src/**/*.{cpp,cc,cxx}") of
-            [] -> clean(Project), noop;
-            Sources -> build(Sources, Project)
+-spec compile(project()) -> supervisorring_build:result().
+compile(#{options := Options} = Project) ->
+    supervisorring_build:attempt(fun() ->
+        case supervisorring_sources:select(Options) of
+            {[], _Spare} ->
+                clean(Project),
+                without_sources(lists:keymember(sources, 1, lists:flatten([Options])));
+            _ ->
+                Link = fun(Sources, Tools) -> link(Sources, Tools, Project) end,
+                supervisorring_objects:build(Project, Link)
         end
     end).
 
@@ -35,76 +41,60 @@ clean(#{app := App, priv := Priv, objects := Objects}) ->
     _ = file:del_dir_r(Objects),
     supervisorring_compile_commands:delete().
 
--spec build(Sources :: [binary()], project()) -> ok | noop.
-build(Sources, #{package := Package, options := Options, objects := Objects} = Project) ->
-    Tools = supervisorring_toolchain:new(Package, Options),
-    supervisorring_compile_commands:write(supervisorring_toolchain:compile_command(Tools), Sources),
-    _ = maps:get(force, Project) andalso file:del_dir_r(Objects),
-
-    Compile = fun(Source) -> attempt(fun() -> compile_source(Source, Tools, Project) end) end,
-    case [Why || {error, Why} <- in_parallel(Compile, Sources)] of
-        [] -> link([object(Source, Project) || Source <- Sources], Tools, Project);
-        Errors -> fail(lists:join("\n", Errors))
+%% Puts back the library of a fetched dependency, if it has kept one. Its priv/ is in deps/, where
+%% the library may have been deleted, or replaced by that of another environment.
+-spec restore(#{app := atom(), priv := binary(), objects := binary()}) -> ok.
+restore(#{app := App, priv := Priv, objects := Objects}) ->
+    Kept = supervisorring_workers:library(Objects, App),
+    case filelib:is_regular(Kept) of
+        true ->
+            %% The link to a deleted priv/ is in the way.
+            _ = filelib:is_dir(Priv) orelse file:delete(Priv),
+            copy(Kept, supervisorring_workers:library(Priv, App));
+        false ->
+            ok
     end.
 
-%% Compiling
+-spec without_sources(IsOnPurpose :: boolean()) -> supervisorring_build:result().
+without_sources(true) ->
+    {noop, []};
+without_sources(false) ->
+    Why = "there is no C++ source in c_src, so this application has no workers",
+    {noop, [supervisorring_build:complain(warning, Why)]}.
 
--spec compile_source(binary(), supervisorring_toolchain:t(), project()) -> ok | noop.
-compile_source(Source, Tools, Project) ->
-    Object = object(Source, Project),
-    Rule = <<Object/binary, ".d">>,
-    Command = supervisorring_toolchain:compile_command(Tools)
-        ++ ["-MMD", "-MT", "object", "-MF", Rule, "-c", Source, "-o", Object],
-
-    Run = fun() ->
-        supervisorring_command:say(standard_io, ["Compiling ", Source]),
-        run(Command, fun(_Output) -> [Source, " does not compile"] end),
-        prerequisites(Rule)
-    end,
-    supervisorring_build_step:update(#{target => Object, record => <<Object/binary, ".inputs">>,
-                                       recipe => {Command, supervisorring_toolchain:stamp(Tools)},
-                                       likely_inputs => fun() -> files("c_src/**") end,
-                                       run => Run}).
-
--spec object(Source :: binary(), project()) -> binary().
-object(Source, #{objects := Objects}) -> <<Objects/binary, "/", Source/binary, ".o">>.
-
-%% Reads a rule for make, in which a backslash protects a blank or a # in a name.
--spec prerequisites(Rule :: binary()) -> [binary()].
-prerequisites(Rule) ->
-    {ok, Text} = file:read_file(Rule),
-    [_Target | Names] = re:split(Text, "(?:\\\\\n|(?<!\\\\)[ \n])+", [trim]),
-    [re:replace(Name, "\\\\(?=[ #])|\\$(?=\\$)", "", [global, {return, binary}]) || Name <- Names].
-
-%% Linking
-
--spec link(Objects :: [binary()], supervisorring_toolchain:t(), project()) -> ok | noop.
-link(Objects, Tools, #{app := App, priv := Priv, package := Package, objects := Folder}) ->
+-spec link(Sources :: [binary()], supervisorring_toolchain:t(), project()) ->
+          supervisorring_build:result().
+link(Sources, Tools, Project) ->
+    #{app := App, priv := Priv, package := Package, objects := Folder} = Project,
+    Objects = [supervisorring_objects:file(Source, Project) || Source <- Sources],
     Library = supervisorring_workers:library(Priv, App),
     Mark = supervisorring_workers:mark(Library),
     Command = supervisorring_toolchain:link_command(Tools, Objects),
     Inputs = Objects ++ supervisorring_toolchain:linked_files(Tools),
 
-    %% The environments of a project may share priv/, and build at the same time.
-    New = iolist_to_binary([Library, ".", os:getpid()]),
     Run = fun() ->
-        run(Command ++ ["-o", New], fun link_error/1),
-        %% Whatever the umask is, a release's user must read it, and nobody else may write it.
-        checked(file:change_mode(New, 8#755), New),
-        supervisorring_load_check:check_built(New, Package, Tools),
+        New = temporary(Library),
+        try
+            Output = supervisorring_build:run(Command ++ ["-o", New], fun link_error/1),
+            make_loadable(New),
+            Warnings = supervisorring_load_check:check_built(New, Package, Tools),
+            supervisorring_command:say(standard_error, Warnings),
 
-        checked(file:write_file(Mark, <<>>), Mark),
-        replace(Library, New),
-        [Mark | Inputs]
+            checked(file:write_file(Mark, supervisorring_toolchain:sanitizer_runtime(Tools)), Mark),
+            replace(Library, New),
+            {[Mark | Inputs], iolist_to_binary([Output, Warnings])}
+        after
+            _ = file:delete(New)
+        end
     end,
-    try
-        Recipe = {Command, supervisorring_load_check:stamp()},
-        supervisorring_build_step:update(#{target => Library, recipe => Recipe, run => Run,
-                                           record => <<Folder/binary, "/library.inputs">>,
-                                           likely_inputs => fun() -> Inputs end})
-    after
-        _ = file:delete(New)
-    end.
+    Result = supervisorring_build:step(#{target => Library, run => Run,
+                                         recipe => {Command, supervisorring_load_check:stamp()},
+                                         record => <<Folder/binary, "/library.inputs">>,
+                                         likely_inputs => fun() -> Inputs end}, Project),
+
+    _ = maps:get(is_fetched, Project)
+        andalso copy(Library, supervisorring_workers:library(Folder, App)),
+    Result.
 
 -spec link_error(Output :: binary()) -> string().
 link_error(Output) ->
@@ -113,6 +103,31 @@ link_error(Output) ->
         _ -> "only one source can have SUPERVISORRING_WORKERS, so register all classes there"
     end.
 
+%% Copies a library with its mark.
+-spec copy(From :: binary(), To :: binary()) -> ok.
+copy(From, To) ->
+    checked(filelib:ensure_dir(To), To),
+    Marks = {supervisorring_workers:mark(From), supervisorring_workers:mark(To)},
+    lists:foreach(fun({Source, Target}) ->
+                      {ok, Bytes} = file:read_file(Source),
+                      file:read_file(Target) =:= {ok, Bytes} orelse write(Target, Bytes)
+                  end, [Marks, {From, To}]).
+
+-spec write(File :: binary(), Bytes :: binary()) -> ok.
+write(File, Bytes) ->
+    New = temporary(File),
+    checked(file:write_file(New, Bytes), New),
+    make_loadable(New),
+    checked(file:rename(New, File), File).
+
+%% The environments of a project may share priv/, and build at the same time.
+-spec temporary(File :: binary()) -> binary().
+temporary(File) -> iolist_to_binary([File, ".", os:getpid()]).
+
+%% Whatever the umask is, a release's user must read it, and nobody else may write it.
+-spec make_loadable(File :: binary()) -> ok.
+make_loadable(File) -> checked(file:change_mode(File, 8#755), File).
+
 %% A library that has not changed keeps its file, so that no node reloads it.
 -spec replace(Library :: binary(), New :: binary()) -> ok.
 replace(Library, New) ->
@@ -120,40 +135,3 @@ replace(Library, New) ->
         true -> ok;
         false -> checked(file:rename(New, Library), Library)
     end.
-
-%% Helpers
-
--spec run(supervisorring_command:t(), Explain :: fun((Output :: binary()) -> iodata())) -> ok.
-run(Command, Explain) ->
-    {Status, Output} = supervisorring_command:run(Command),
-    supervisorring_command:say(standard_error, Output),
-    case Status of
-        0 -> ok;
-        _ -> fail(Explain(Output))
-    end.
-
--spec attempt(fun(() -> ok | noop)) -> result().
-attempt(Build) ->
-    try Build()
-    catch throw:{build_failed, Why} -> {error, Why}
-    end.
-
-%% Editors and macOS leave hidden files with the extension of the original.
--spec files(Pattern :: string()) -> [binary()].
-files(Pattern) ->
-    [supervisorring_command:bytes(File)
-     || File <- filelib:wildcard(Pattern), string:find(File, "/.") =:= nomatch].
-
-%% Each scheduler has a process, which takes the next source until none is left.
--spec in_parallel(fun((binary()) -> result()), [binary()]) -> [result()].
-in_parallel(Compile, Sources) ->
-    Taken = atomics:new(1, []),
-    Work = fun Next() ->
-        case atomics:add_get(Taken, 1, 1) of
-            N when N > length(Sources) -> [];
-            N -> Result = Compile(lists:nth(N, Sources)), [Result | Next()]
-        end
-    end,
-
-    Jobs = lists:seq(1, erlang:system_info(schedulers_online)),
-    lists:flatmap(fun erpc:receive_response/1, [erpc:send_request(node(), Work) || _ <- Jobs]).

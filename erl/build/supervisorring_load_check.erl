@@ -2,7 +2,7 @@
 %% whose worker process cannot start runs no C++ child.
 -module(supervisorring_load_check).
 
--export([check/2, check_built/3, stamp/0]).
+-export([check/2, check_built/3, stamp/0, provide_program/1, program/0]).
 
 %% `Warnings' names the classes that are registered twice.
 -spec check(Program :: file:filename_all(), Libraries :: [file:filename_all()]) ->
@@ -10,7 +10,8 @@
 check(_Program, []) ->
     {ok, []};
 check(Program, Libraries) ->
-    case supervisorring_command:run([Program, "workers", "--" | Libraries]) of
+    Environment = supervisorring_workers:environment(Libraries),
+    case supervisorring_command:run([Program, "workers", "--" | Libraries], Environment) of
         {0, Output} ->
             Lines = binary:split(Output, <<"\n">>, [global]),
             {ok, [["warning: ", Text, "\n"] || <<"warning: ", Text/binary>> <- Lines]};
@@ -22,7 +23,8 @@ check(Program, Libraries) ->
     end.
 
 %% Ends the build unless the application's own program loads the library.
--spec check_built(Library :: binary(), Package :: binary(), supervisorring_toolchain:t()) -> ok.
+-spec check_built(Library :: binary(), Package :: binary(), supervisorring_toolchain:t()) ->
+          Warnings :: iodata().
 check_built(Library, Package, Tools) ->
     provide_program(Package),
 
@@ -31,7 +33,7 @@ check_built(Library, Package, Tools) ->
     {Status, _Version} = supervisorring_command:run([program(), "--version"]),
     CanLoad = Status =:= 0 andalso not supervisorring_toolchain:has_sanitizer(Tools),
     case check(program(), [Library || CanLoad]) of
-        {ok, Warnings} -> supervisorring_command:say(standard_error, Warnings);
+        {ok, Warnings} -> Warnings;
         {error, Why} -> supervisorring_toolchain:fail(Why)
     end.
 

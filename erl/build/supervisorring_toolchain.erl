@@ -2,30 +2,35 @@
 %% environment and of the project can override them.
 -module(supervisorring_toolchain).
 
--export([new/2, compile_command/1, link_command/2, linked_files/1, stamp/1, has_sanitizer/1]).
--export([fail/1, checked/2]).
+-export([new/2, compile_command/1, c_command/1, link_command/2, undefined_symbols_flags/0]).
+-export([linked_files/1, stamp/1, has_sanitizer/1, sanitizer_runtime/1, fail/1, checked/2]).
 
 -record(tools, {compiler :: [binary(), ...],
                 package :: binary(),
                 cxxflags :: [binary()],
+                cflags :: [binary()],
                 ldflags :: [binary()]}).
 -opaque t() :: #tools{}.
 -export_type([t/0]).
 
+-define(FLAGS, ["-O2", "-g", "-fPIC", "-fvisibility=hidden", "-pthread", "-iquote", "c_src"]).
+%% A sanitizer, and the name of its runtime in g++ and in clang. The first two include the last.
+-define(RUNTIMES, [{<<"address">>, "asan", "asan"}, {<<"thread">>, "tsan", "tsan"},
+                   {<<"undefined">>, "ubsan", "ubsan_standalone"}]).
+
 -spec new(Package :: binary(), Options :: term()) -> t().
 new(Package, Options) ->
-    Own = try
-              Flags = [{Key, flags(Value)} || {Key, Value} <- Options,
-                                              Key =:= cxxflags orelse Key =:= ldflags],
-              true = length(Flags) =:= length(Options),
-              Flags
+    Own = try lists:flatmap(fun option/1, Options)
           catch error:_ ->
-              fail(["the project's entry supervisorring takes cxxflags and ldflags, each a string ",
-                    "or a list of strings, and is ", io_lib:format("~0p", [Options])])
+              fail(["the project's entry supervisorring takes cxxflags, cflags, ldflags and ",
+                    "sources, each a string or a list of strings, and is ",
+                    io_lib:format("~0p", [Options])])
           end,
-    #tools{compiler = compiler(), package = Package,
-           cxxflags = variable("CPPFLAGS") ++ variable("CXXFLAGS")
-               ++ proplists:append_values(cxxflags, Own),
+    CxxFlags = variable("CXXFLAGS") ++ proplists:append_values(cxxflags, Own),
+    #tools{compiler = compiler("CXX"), package = Package,
+           cxxflags = variable("CPPFLAGS") ++ CxxFlags,
+           cflags = variable("CPPFLAGS") ++ shared_with_c(CxxFlags) ++ variable("CFLAGS")
+               ++ proplists:append_values(cflags, Own),
            ldflags = variable("LDFLAGS") ++ proplists:append_values(ldflags, Own)}.
 
 %% An installed Boost goes before the package's few headers, since a worker may use more of it. A
@@ -35,9 +40,16 @@ compile_command(#tools{compiler = Compiler, package = Package, cxxflags = Flags}
     Last = [<<Package/binary, "/prebuilt/include">>,
             <<Package/binary, "/_build/release/cnode/include">>
             | ["/opt/homebrew/include" || is_macos()]],
-    Compiler ++ ["-std=c++20", "-O2", "-g", "-fPIC", "-fvisibility=hidden", "-pthread",
-                 "-iquote", "c_src", "-I", <<Package/binary, "/cnode/include">>]
+    Compiler ++ ["-std=c++20" | ?FLAGS] ++ ["-I", <<Package/binary, "/cnode/include">>]
         ++ lists:append([["-idirafter", Folder] || Folder <- Last]) ++ Flags.
+
+%% Without CC, the C++ compiler also takes the C files, so that a cross build has one target.
+-spec c_command(t()) -> supervisorring_command:t().
+c_command(#tools{compiler = Compiler, cflags = Flags}) ->
+    case variable("CC") of
+        [] -> Compiler ++ ["-x", "c" | ?FLAGS] ++ Flags;
+        _ -> compiler("CC") ++ ?FLAGS ++ Flags
+    end.
 
 %% Flags such as -fopenmp and -flto are also needed here. The symbols of ringnode stay undefined,
 %% and those of static libraries private.
@@ -48,6 +60,14 @@ link_command(#tools{compiler = Compiler, cxxflags = CxxFlags, ldflags = LdFlags}
                   false -> "-Wl,--exclude-libs,ALL"
               end,
     Compiler ++ ["-shared", "-pthread", Symbols] ++ CxxFlags ++ Objects ++ LdFlags.
+
+%% With these, the linker names each symbol that stays undefined.
+-spec undefined_symbols_flags() -> [string()].
+undefined_symbols_flags() ->
+    case is_macos() of
+        true -> ["-Wl,-undefined,error"];
+        false -> ["-Wl,-z,defs,--warn-unresolved-symbols,--no-demangle"]
+    end.
 
 %% Returns the project's own files that the link may read.
 -spec linked_files(t()) -> [binary()].
@@ -62,9 +82,30 @@ stamp(#tools{compiler = Compiler}) ->
     [{Size, Time} || {_Inode, Size, Time} <- supervisorring_workers:stamps(Compiler)].
 
 -spec has_sanitizer(t()) -> boolean().
-has_sanitizer(#tools{cxxflags = Flags}) -> [Kind || <<"-fsanitize=", Kind/binary>> <- Flags] =/= [].
+has_sanitizer(Tools) -> sanitizers(Tools) =/= [].
 
-%% Ends the build. supervisorring_compiler returns the reason.
+%% Returns the library that ringnode has to preload for a sanitizer, or nothing. clang also finds
+%% those of g++, so its own come first.
+-spec sanitizer_runtime(t()) -> binary().
+sanitizer_runtime(#tools{compiler = Compiler} = Tools) ->
+    [Cpu | _] = string:split(erlang:system_info(system_architecture), "-"),
+    Files = [File || {Kind, Gcc, Clang} <- ?RUNTIMES, lists:member(Kind, sanitizers(Tools)),
+                     Name <- [["clang_rt.", Clang], ["clang_rt.", Clang, "-", Cpu], Gcc],
+                     File <- compiler_file(Compiler, ["lib", Name, ".so"])],
+    hd(Files ++ [<<>>]).
+
+-spec sanitizers(t()) -> [binary()].
+sanitizers(#tools{cxxflags = Flags}) ->
+    [Kind || <<"-fsanitize=", Kinds/binary>> <- Flags, Kind <- string:split(Kinds, ",", all)].
+
+%% The compiler prints the bare name of a file that it does not have.
+-spec compiler_file(supervisorring_command:t(), Name :: iodata()) -> [binary()].
+compiler_file(Compiler, Name) ->
+    Flag = iolist_to_binary(["-print-file-name=", Name]),
+    {_Status, Output} = supervisorring_command:run(Compiler ++ [Flag]),
+    [File || File <- [string:chomp(Output)], filelib:is_regular(File)].
+
+%% Ends the build. supervisorring_build:attempt/1 returns the reason.
 -spec fail(Why :: iodata()) -> no_return().
 fail(Why) -> throw({build_failed, Why}).
 
@@ -73,16 +114,33 @@ checked(ok, _File) -> ok;
 checked({error, Reason}, File) -> fail(["cannot write ", File, ": ", file:format_error(Reason)]).
 
 %% CXX may have more than a name, as in "ccache g++".
--spec compiler() -> [binary(), ...].
-compiler() ->
+-spec compiler(Variable :: string()) -> [binary(), ...].
+compiler(Variable) ->
     {Names, Rest, Missing} =
-        case variable("CXX") of
+        case variable(Variable) of
             [] -> {[<<"c++">>, <<"g++">>, <<"clang++">>], [], "install g++ or clang, or set CXX"};
-            [First | More] -> {[First], More, ["CXX names ", First, ", which is not there"]}
+            [First | More] -> {[First], More, [Variable, " names ", First, ", which is not there"]}
         end,
     case lists:filtermap(fun supervisorring_command:find/1, Names) of
         [Path | _] -> [Path | Rest];
         [] -> fail(["c_src needs a C++20 compiler: ", Missing])
+    end.
+
+-spec option({atom(), term()}) -> [{atom(), [binary()]}].
+option({sources, _ReadElsewhere}) ->
+    [];
+option({Key, Value}) when Key =:= cxxflags; Key =:= cflags; Key =:= ldflags ->
+    [{Key, flags(Value)}].
+
+%% Both languages must read a header in the same way, and a sanitizer should check both.
+-spec shared_with_c(CxxFlags :: [binary()]) -> [binary()].
+shared_with_c([]) ->
+    [];
+shared_with_c([Flag | Rest]) ->
+    case re:run(Flag, "^-(?:[IDU]|isystem|iquote|f(?:no-)?sanitize)(.?)", [{capture, [1], list}]) of
+        {match, [""]} when Rest =/= [] -> [Flag, hd(Rest) | shared_with_c(tl(Rest))];
+        {match, _} -> [Flag | shared_with_c(Rest)];
+        nomatch -> shared_with_c(Rest)
     end.
 
 -spec variable(string()) -> [binary()].

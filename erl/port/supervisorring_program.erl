@@ -38,7 +38,8 @@ open() ->
 -spec open_worker_process() ->
           {ok, port(), OsPid :: non_neg_integer(), process()} | {error, reason()}.
 open_worker_process() ->
-    open(supervisorring_config:worker_process_args(), []).
+    Env = supervisorring_workers:environment(supervisorring_settings:get(workers)),
+    open(supervisorring_config:worker_process_args(), Env).
 
 open(Args, Env) ->
     Program = supervisorring_config:program(),

@@ -17,7 +17,7 @@ defmodule WorkersTest do
 
   test "a Mix project lives through edits, mistakes, reloads and a moved release" do
     guide = Terminal.blocks("guides/cpp/cpp-workers.md")
-    [[_, project], [_, seats], [_, calls] | _] = guide
+    [[_, project], [_, seats], [_, calls], [_, gtest] | _] = guide
     new_project("my_app --sup", @dependency)
     File.cd!("my_app")
     edit("mix.exs", ~r/def project do.*?\n  end/s, project)
@@ -36,6 +36,11 @@ defmodule WorkersTest do
     edit("test/my_app_test.exs", ~r/assert .*/, "assert {:ok, 48} = #{show("{:book, 2}")}")
     # The copy saves compiling the dependency again.
     assert run("cp -a _build/dev _build/test && mix test") =~ ~r/ 0 failures|Result: \d+ passed/
+    # The test includes one source, and needs the fee of another.
+    gtest = String.replace(gtest, "integer(48)", "integer(48 + 3)")
+    write("test/seats_test.cpp", gtest <> "TEST(Other, Fails) { FAIL(); }")
+    assert run("mix supervisorring.test --gtest_filter=Seats.*") =~ "[  PASSED  ] 1 test"
+    assert run("! mix supervisorring.test") =~ "[  FAILED  ] Other.Fails"
     release(Enum.take(guide, -2))
 
     # The dependency's folder may be read-only.
@@ -128,6 +133,8 @@ defmodule WorkersTest do
     type(iex, names <> "Supervisorring.start_link(name: name, on_demand: name)")
     values = names <> "Supervisorring.call(name, 1, :value, 60_000)"
     assert type(iex, values) == "[1, 1, 1]"
+    # Otherwise Mix copies priv/, and a deleted file stays in the releases.
+    assert {:ok, _} = File.read_link("_build/dev/lib/second/priv")
 
     for value <- [2, 3] do
       write("apps/first/c_src/value.cpp", "int value() { return #{value}; }")
@@ -153,8 +160,8 @@ defmodule WorkersTest do
     set =
       &edit("mix.exs", ~r/(supervisorring: .*, )?compilers:/, "supervisorring: #{&1}, compilers:")
 
-    set.(~s([cflags: "-g"]))
-    assert run("! mix compile") =~ "takes cxxflags and ldflags"
+    set.(~s([flags: "-g"]))
+    assert run("! mix compile") =~ "takes cxxflags, cflags, ldflags and sources"
 
     all = ["c_src/class.cpp", "c_src/value.cpp"]
     set.(~S([ldflags: ["-lsqlite3"]]))
@@ -166,9 +173,73 @@ defmodule WorkersTest do
     assert compiled(run("mix compile")) == all
     assert File.read!("compile_commands.json") =~ ~S("-O0", "-DNAME=\u0022a b\u0022", "-c")
 
+    c_files(set)
+    diagnostics()
+    sanitizer()
+
     File.rm_rf!("c_src")
-    run("mix compile")
+    set.("[]")
+    assert run("mix compile") =~ "warning: there is no C++ source in c_src"
     assert Path.wildcard("_build/dev/lib/flags/priv/workers/*") == []
+  end
+
+  # Release 0.8 built a project with any C files, which it ignored.
+  defp c_files(set) do
+    options = [cxxflags: ~w(-O0 -isystem c_src/vendor)]
+    set.(inspect(options))
+    write("c_src/nif.c", "#include <erl_nif_is_elsewhere.h>")
+    write("c_src/vendor/sum.h", "#define FEE 1")
+    write("c_src/vendor/sum.c", "#include <sum.h>\nint sum(int new) { return new + FEE; }")
+    write("c_src/value.cpp", "int value() { return 1; }")
+    assert compiled(run("mix compile")) == ["c_src/class.cpp", "c_src/value.cpp"]
+
+    write("c_src/value.cpp", ~s[extern "C" int sum(int);\nint value() { return sum(1); }])
+    assert run("! mix compile") =~ ~r/nif.c does not compile; .* the option sources/
+    set.(inspect([sources: ["c_src/*.cpp", "c_src/gone"]] ++ options))
+    assert run("! mix compile") =~ "c_src/gone, which matches no C or C++ source"
+    set.(inspect([sources: ["c_src/*.cpp", "c_src/vendor"]] ++ options))
+    assert run("MIX_QUIET=1 mix compile") == ""
+
+    File.rm!("c_src/nif.c")
+    set.(inspect(options))
+    write("c_src/vendor/sum.h", "#define FEE 2")
+    assert run(call(:flags)) =~ "value: 3"
+  end
+
+  defp diagnostics do
+    compile = ~S"""
+    elixir -e 'Mix.start(); Code.require_file("mix.exs")
+      {status, all} = Mix.Task.run("compile", ["--return-errors"])
+      all = Enum.map(all, &{&1.severity, Path.relative_to_cwd(&1.file), &1.position})
+      IO.inspect({status, all})'
+    """
+
+    write("c_src/more.cpp", "\nint more(int n) { if (n) return 1; }")
+    assert run(compile) =~ ~s({:ok, [{:warning, "c_src/more.cpp", {2, 36}}]})
+    assert run("! mix compile --warnings-as-errors") =~ "c_src/more.cpp:2:36: warning"
+
+    # The compiler reports this in a header of the standard library.
+    write("c_src/more.cpp", "#include <optional>\nstd::optional<int&> more;")
+    assert run(compile) =~ ~r/\{:error,\s+\[\s*\{:error, "c_src\/more.cpp", \{2, 21\}\}/
+
+    for {name, value} <- [_GLIBCXX_DEBUG: 1, _GLIBCXX_USE_CXX11_ABI: 0] do
+      write("c_src/more.cpp", """
+      #define #{name} #{value}
+      #include <supervisorring/term.h>
+      using supervisorring::Term;
+      auto more() { return to_text(Term::tuple(std::vector<Term>())).size(); }
+      """)
+
+      assert run("! mix compile") =~ ~r/-D#{name}\S* changes the ABI of the standard library/
+    end
+
+    File.rm!("c_src/more.cpp")
+  end
+
+  defp sanitizer do
+    write("c_src/vendor/sum.c", "int all[1];\nint sum(int at) { return all[at]; }")
+    output = run("! CXXFLAGS=-fsanitize=address #{call(:flags)}")
+    assert output =~ ~r/global-buffer-overflow.* in sum c_src\/vendor\/sum.c:2.*cpp_fault/s
   end
 
   @tag :once
@@ -182,7 +253,12 @@ defmodule WorkersTest do
     write("config/vm.args", "-name shop@127.0.0.1\n-setcookie shop\n")
     write("apps/shop/rebar.config", hooks)
     add_class("apps/shop", "shop")
+    write("apps/shop/c_src/value.cpp", "int value() { return OF_PROFILE + OF_SCRIPT; }")
+    flag = &~s({supervisorring, [{cxxflags, "-D#{&1}"}]})
+    edit("rebar.config", ~r/\{prod, \[/, "{prod, [#{flag.("OF_PROFILE=1")},")
+    write("apps/shop/rebar.config.script", "[#{flag.("OF_SCRIPT=2")} | CONFIG].")
 
+    run("ERL_FLAGS='-name dev@127.0.0.1' rebar3 as prod do clean, compile")
     run("rebar3 as prod release && mv _build/prod/rel/shop moved")
     assert compiled(run("rebar3 as prod compile")) == []
     run("rebar3 as prod clean")
@@ -195,7 +271,30 @@ defmodule WorkersTest do
     {value_is, supervisorring:call(shop, 1, value, 60000)}.
     """)
 
-    assert Terminal.await(shell, ~r/value_is,\d|exception/) =~ "{value_is,1}"
+    assert Terminal.await(shell, ~r/value_is,\d|exception/) =~ "{value_is,3}"
+  end
+
+  @tag :once
+  test "Mix builds a rebar3 library from git, and puts its deleted workers back" do
+    [["erlang parse", hooks] | _] = Terminal.blocks("guides/cpp/building.md")
+    run("rebar3 new lib fetched")
+    write("fetched/rebar.config", hooks <> ~s({deps, [{supervisorring, {git, "none"}}]}.))
+    add_class("fetched", "fetched")
+    run("cd fetched && git init && git add . && git -c user.name=a -c user.email=a commit -m a")
+
+    package = String.replace(@dependency, "}", ", override: true}")
+    run("mix new user --module User")
+    File.cd!("user")
+    edit("mix.exs", ~r/# \{:dep_from_hexpm.*/, ~s(#{package}, {:fetched, git: "#{@home}/fetched"}))
+    run("export MIX_REBAR3=$(command -v rebar3) && mix deps.get && mix compile")
+
+    run("git -C deps/fetched clean -fdx")
+    assert run(call(:fetched)) =~ "value: 1"
+  end
+
+  defp call(class) do
+    "mix run -e 'Supervisorring.start_link(name: S, on_demand: :#{class}); " <>
+      "IO.inspect(Supervisorring.call(S, 1, :value, 60_000), label: :value)'"
   end
 
   defp new_project(arguments, dependency) do

@@ -211,7 +211,7 @@ defmodule DocumentsTest do
     files = for block <- blocks, alone?.(block), do: located(block)
 
     for block <- blocks,
-        [_, header] <- Regex.scan(~r{\A// (\w+\.h)\n}, block.code),
+        [_, header] <- Regex.scan(~r{\A// (\w+\.(?:h|cpp))\n}, block.code),
         do: File.write!(Path.join(dir, header), ["#pragma once\n", located(block)])
 
     together = [

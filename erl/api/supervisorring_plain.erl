@@ -115,8 +115,8 @@ tell_once(Module, migrate) ->
         told -> ok;
         new ->
             persistent_term:put({?MODULE, Module}, told),
-            logger:notice("supervisorring: ~tp has no migrate/2: its children begin anew when they "
-                          "move", [Module])
+            logger:notice("supervisorring: ~tp has no migrate/2: when its children move, they keep "
+                          "only what they have saved in a checkpoint", [Module])
     end;
 tell_once(_Module, conflict) ->
     ok.

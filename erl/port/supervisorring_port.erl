@@ -314,7 +314,11 @@ refuse_fatal(State) ->
 level({exit_status, _}, _State) -> error;
 level(epipe, _State) -> error;
 level(Reason, #state{why_none = Reason}) -> debug;
-level(_Reason, _State) -> error.
+level(Reason, _State) ->
+    case supervisorring_program:is_planned(Reason) of
+        true -> notice;
+        false -> error
+    end.
 
 program_left(State) ->
     program_left(ok, State).

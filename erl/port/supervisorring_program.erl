@@ -7,7 +7,7 @@
 
 -export([open/0, open_worker_process/0, close/2, await_exit/2, kill/1]).
 -export([nothing_unread/0, write/3, write_again/2, is_overloaded/1, forget_overload/0]).
--export([short_lives/3, short_lives/0, back_off/1, describe/1, announce/1]).
+-export([short_lives/3, short_lives/0, is_planned/1, back_off/1, describe/1, announce/1]).
 
 -type reason() :: {exit_status, integer()} | {cannot_start, file:filename_all(), term()}
                 | {refused, Why :: term()} | {halt, Status :: integer(), Why :: term()} | term().
@@ -164,14 +164,20 @@ command(Port, Frame) ->
 -spec short_lives(reason(), LivedMs :: integer(), Before :: non_neg_integer()) -> non_neg_integer().
 short_lives({cannot_start, _, _}, _Lived, Short) -> max(Short + 1, ?SHORT_LIVES);
 short_lives({refused, _}, _Lived, _Short) -> ?SHORT_LIVES + 10;
-%% A superseded member ends its program only so that the next one sets the data aside.
-short_lives({halt, _Status, Why}, _Lived, Short) ->
-    case is_binary(Why) andalso string:prefix(Why, "the cluster has been recovered") =/= nomatch of
+short_lives({halt, _Status, _Why} = Reason, _Lived, Short) ->
+    case is_planned(Reason) of
         true -> Short + 1;
         false -> ?SHORT_LIVES + 10
     end;
 short_lives(_Reason, Lived, Short) when Lived < ?SHORT_LIFE_MS -> Short + 1;
 short_lives(_Reason, _Lived, _Short) -> 0.
+
+%% A superseded member ends its program only so that the next one sets the data aside.
+-spec is_planned(reason()) -> boolean().
+is_planned({halt, _Status, Why}) when is_binary(Why) ->
+    string:prefix(Why, "the cluster has been recovered") =/= nomatch;
+is_planned(_Reason) ->
+    false.
 
 %% From so many short lives in a row on there is something wrong with the program.
 -spec short_lives() -> pos_integer().

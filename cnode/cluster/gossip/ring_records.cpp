@@ -139,8 +139,10 @@ void RingRecords::publish() {
 void RingRecords::tell_of_minority(std::size_t up) {
   const std::string count =
       std::to_string(up) + " of " + std::to_string(me_.recorded_nodes.size()) + " members are up";
+  const bool lacks_voters = majority_ == Majority::absent && 2 * up > me_.recorded_nodes.size();
   if (minority_)
-    me_.log(Level::warning, "this node is in a minority: " + count +
+    me_.log(Level::warning, "this node is in a minority: " +
+                                (lacks_voters ? "too few voters of its cluster are up" : count) +
                                 "; nothing runs here until there are more (--partitions quorum)");
   else me_.log(Level::notice, "this node is no longer in a minority: " + count);
 }

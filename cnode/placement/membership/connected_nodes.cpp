@@ -90,6 +90,15 @@ void ConnectedNodes::propose_targets(ProcessContext& context) {
   if (std::exchange(proposed_, nodes) != nodes) settings_.nano_ring->looked_up(context, nodes);
 }
 
+const char* ConnectedNodes::remedy_for(const Stranger& stranger) const {
+  if (stranger.may_be_joined && joins_connected())
+    return "It has not joined although it was asked to, and its status says why";
+  if (stranger.may_be_joined && settings_.host->kind() == MemberKind::beam)
+    return "To form one ring, set join: :connected";
+  return "To form one ring, name a member in its join. Both need the same partitions and placement "
+         "format";
+}
+
 void ConnectedNodes::warn(ProcessContext& context, const Term& node, Stranger& stranger) const {
   const PeerInfo* const peer = peers_.find(node);
   if (!peer || !peer->hello) return;
@@ -100,11 +109,7 @@ void ConnectedNodes::warn(ProcessContext& context, const Term& node, Stranger& s
     return context.log(
         LogLevel::warning,
         to_text(node, 300) + " is connected and runs the supervisor " + to_text(name, 200) +
-            ", but is no member of this ring, so children run twice. " +
-            (stranger.may_be_joined && settings_.host->kind() == MemberKind::beam
-                 ? "To form one ring, set join: :connected"
-                 : "To form one ring, name a member in its join. Both need the same partitions "
-                   "and placement format"));
+            ", but is no member of this ring, so children may run twice. " + remedy_for(stranger));
   }
 }
 

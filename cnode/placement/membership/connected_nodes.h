@@ -70,6 +70,7 @@ class ConnectedNodes : public PeerTopic {
 
   std::vector<Term> targets() const;
   void propose_targets(ProcessContext&);
+  const char* remedy_for(const Stranger&) const;
   void warn(ProcessContext&, const Term& node, Stranger&) const;
 
   const RingView& ring_;

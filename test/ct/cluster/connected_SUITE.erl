@@ -15,7 +15,8 @@ suite() -> [{timetrap, {seconds, 60}}].
 all() ->
     [rings_unite_when_their_nodes_connect, a_new_node_starts_no_second_instance,
      other_nodes_are_left_alone, a_lone_node_founds_no_quorum, a_stranger_gets_a_warning,
-     a_distributed_supervisor_joins_by_itself, nodes_share_a_project_folder].
+     a_node_that_does_not_join_gets_a_warning, a_distributed_supervisor_joins_by_itself,
+     nodes_share_a_project_folder].
 
 rings_unite_when_their_nodes_connect(_Config) ->
     [A, B, C] = Members = [member(Name, #{}) || Name <- ["a", "b", "c"]],
@@ -74,6 +75,13 @@ a_stranger_gets_a_warning(_Config) ->
     Warning = "'b@127.0.0.1' is connected and runs the supervisor counters",
     eventually(fun() -> length(dropin_kit:lines(A, Warning)) end, 1, 15000),
     ?assertEqual(names([A]), in(A, fun supervisorring_ring:nodes/0)).
+
+%% The warning advised to set `join: :connected', although that was set.
+a_node_that_does_not_join_gets_a_warning(_Config) ->
+    A = member("a", #{}),
+    connect(A, member("b", #{join => [ring_cluster:node_name("absent")]})),
+    eventually(fun() -> length(dropin_kit:lines(A, "It has not joined although")) end, 1, 15000),
+    ?assertEqual([], dropin_kit:lines(A, "set join")).
 
 a_distributed_supervisor_joins_by_itself(_Config) ->
     [A, B] = Members = [ring_cluster:start_dropin(Name, #{}) || Name <- ["a", "b"]],

@@ -23,7 +23,8 @@ all() ->
      a_via_name_must_be_the_id,
      a_start_is_seen_before_the_cache_has_caught_up,
      states_dropped_at_a_c_node_are_reported, states_dropped_under_stop_first_are_reported,
-     states_dropped_beside_a_beam_are_reported, generated_ids_leave_the_seed_alone].
+     states_dropped_beside_a_beam_are_reported, a_checkpoint_moves_without_migrate,
+     generated_ids_leave_the_seed_alone].
 
 init_per_suite(Config) ->
     [{workers, cpp_workers:compile("test/ct/workers/two_languages_worker.cpp", [])} | Config].
@@ -204,6 +205,19 @@ states_dropped_beside_a_beam_are_reported(Config) ->
     start(Other, supervisorring, []),
     there_and_back(Beam, Other).
 
+%% The log said that such a child begins anew.
+a_checkpoint_moves_without_migrate(_Config) ->
+    [Beam, #{node := Node} = Other] = dropin_kit:members(["beam", "other"]),
+    [start(Each, supervisorring, []) || Each <- [Beam, Other]],
+    [Id | _] = ids_of(Node, Beam),
+    {ok, _} = in(Beam, fun() -> supervisorring:start_child(?SUP, {?MODULE, [{id, Id}]}) end),
+    [[1] = call(Beam, [Id], Request) || Request <- [add, checkpoint]],
+
+    eventually(Other, fun() -> supervisorring:drain([]) end, ok, ?SETTLE_MS),
+    Notice = "they keep only what they have saved in a checkpoint",
+    eventually(fun() -> length(dropin_kit:lines(Other, Notice)) end, 1, ?SETTLE_MS),
+    ?assertEqual([1], call(Beam, [Id], get)).
+
 %% Only a C++ child can tell that it has no state.
 there_and_back(Beam, #{node := Node}) ->
     [Counted, Stateless, Saved] = Ids = lists:sublist(ids_of(Node, Beam), 3),
@@ -270,5 +284,8 @@ start_link(Options) ->
 init([]) -> {ok, supervisorring:restored(0)}.
 
 handle_call(add, _From, Count) -> {reply, Count + 1, Count + 1};
+handle_call(checkpoint, _From, Count) ->
+    ok = supervisorring:checkpoint(Count),
+    {reply, Count, Count};
 handle_call(get, _From, Count) -> {reply, Count, Count};
 handle_call(language, _From, Count) -> {reply, erlang, Count}.

@@ -35,6 +35,19 @@ TEST(InMinority, AMemberAloneIsNone) {
   EXPECT_FALSE(in_minority({}, {}));
 }
 
+using MinorityOfVoters = ring_test::RingCluster;
+
+// The log said "in a minority: 3 of 3 members are up".
+TEST_F(MinorityOfVoters, IsNotLoggedAsALackOfMembers) {
+  start_ring({kA, kB, kC});
+  net.run(kA, [this](ProcessContext& context) {
+    members[kA].ring->partitions_are(context, PartitionPolicy::quorum);
+    members[kA].ring->majority_is(context, Majority::absent);
+  });
+  net.advance(milliseconds(10));
+  EXPECT_TRUE(net.logged(kA, "in a minority: too few voters of its cluster are up"));
+}
+
 class Quorum : public ::testing::Test {
  protected:
   void grow() {

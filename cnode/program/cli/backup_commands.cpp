@@ -3,6 +3,7 @@
 #include <ostream>
 
 #include "program/cli/backup_file.h"
+#include "program/cli/fields.h"
 #include "program/cli/store_client.h"
 
 namespace supervisorring {
@@ -11,31 +12,51 @@ namespace {
 // A node that has had no view for this long is backed up as it is.
 constexpr std::chrono::seconds kAwaitView{10};
 
-void write_backup(const AdminOptions& options, OutputFile& output, std::ostream& out,
+admin::Refusal refused_as_strict(const std::string& why) {
+  return {ExitStatus::bad_input, "no backup is written, because " + why};
+}
+
+void refuse_beside_another_cluster(StoreClient& store, const AdminOptions& options) {
+  const Term status = admin::ask_node(store.connection(), options, "status", {});
+  if (field(status, "unrelated_cluster") != nullptr)
+    throw refused_as_strict("two clusters are connected, and the node may be in the obsolete one");
+}
+
+void write_backup(const BackupOptions& options, OutputFile& output, std::ostream& out,
                   std::ostream& errors) {
   if (output.is_terminal())
     throw admin::Refusal{ExitStatus::usage, "a backup is binary: write it to a file or a pipe"};
-  StoreClient store(options, out);
+  StoreClient store(options.node, out);
   store.check_release();
+  if (options.strict) refuse_beside_another_cluster(store, options.node);
+
   Term snapshot = store.poll(tuple(atom("snapshot"), Term::boolean(false)), kAwaitView);
   if (snapshot.is_tagged("wait", 2))
     snapshot = store.complete(tuple(atom("snapshot"), Term::boolean(true)));
   if (!snapshot.is_tagged("ok", 3))
     throw admin::Refusal{ExitStatus::no_answer, admin::why_not_done(snapshot)};
+  const bool is_stale = snapshot[2].is_atom("stale");
+  if (options.strict && is_stale)
+    throw refused_as_strict("the node has no quorum, so its states are possibly stale");
+
   BackupWriter file(output);
   std::size_t children = 0, states = 0;
   const Term epoch = store.export_pages(snapshot[1], [&](const Term& records) {
     for (const Term& record : records.elements()) ++(is_child_record(record) ? children : states);
     file.add(records);
   });
+  if (options.strict && children + states == 0)
+    throw refused_as_strict("the cluster has no states and no dynamic children");
+
   file.finish(epoch, snapshot[2]);
   const std::string name = output.is_standard_output() ? "the backup" : output.name();
   warn_of_backup_kind(name, snapshot[2], errors);
   out << name << " has " << children << " children and " << states << " states\n";
 
   // This is only for the node's metric, so the backup stands whatever the answer is.
-  if (!snapshot[2].is_atom("stale"))
-    (void)store.connection().rpc("supervisorring", "store", {atom("backed_up")}, options.timeout);
+  if (!is_stale)
+    (void)store.connection().rpc("supervisorring", "store", {atom("backed_up")},
+                                 options.node.timeout);
 }
 
 }  // namespace
@@ -55,10 +76,9 @@ void warn_of_backup_kind(const std::string& path, const Term& kind, std::ostream
               "release 0.4\n";
 }
 
-ExitStatus backup(const AdminOptions& options, const std::string& path, std::ostream& out,
-                  std::ostream& errors) {
+ExitStatus backup(const BackupOptions& options, std::ostream& out, std::ostream& errors) {
   return admin::run_command("backup", errors, [&] {
-    OutputFile file(path);
+    OutputFile file(options.path);
     write_backup(options, file, file.is_standard_output() ? errors : out, errors);
   });
 }

@@ -7,8 +7,13 @@
 
 namespace supervisorring {
 
-ExitStatus backup(const AdminOptions&, const std::string& path, std::ostream& out,
-                  std::ostream& errors);
+struct BackupOptions {
+  AdminOptions node;
+  std::string path;
+  bool strict = false;  // A backup that should not take the place of an earlier one fails.
+};
+
+ExitStatus backup(const BackupOptions&, std::ostream& out, std::ostream& errors);
 ExitStatus pause_deliveries(const AdminOptions&, std::ostream& out, std::ostream& errors);
 ExitStatus resume_deliveries(const AdminOptions&, std::ostream& out, std::ostream& errors);
 

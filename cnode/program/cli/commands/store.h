@@ -10,17 +10,14 @@
 namespace supervisorring::commands {
 
 inline Action add_backup(CLI::App& command) {
-  struct Options {
-    AdminOptions node;
-    std::string path;
-  };
-  const auto options = with_admin_flags<Options>(command);
+  const auto options = with_admin_flags<BackupOptions>(command);
+  command.add_flag("--strict", options->strict, "fail if the backup is empty or possibly stale");
   command
       .add_option("File", options->path,
                   "a file, which is replaced when the backup is whole; a pipe; or -")
       ->required();
 
-  return [options] { return backup(options->node, options->path, std::cout, std::cerr); };
+  return [options] { return backup(*options, std::cout, std::cerr); };
 }
 
 inline Action add_restore(CLI::App& command) {

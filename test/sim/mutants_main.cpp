@@ -64,6 +64,16 @@ const ScenarioOptions kDisks{.servers = true,
                              .states_on_disk = true,
                              .passivate_after = std::chrono::seconds(3)};
 
+const ScenarioOptions kDisasters{.beams = 1,
+                                 .servers = true,
+                                 .disasters = true,
+                                 .cluster_size = 3,
+                                 .quorum = true,
+                                 .registered = false,
+                                 .migrates = false,
+                                 .states_on_disk = true,
+                                 .passivate_after = std::chrono::milliseconds(500)};
+
 ScenarioOptions lasting_faults(bool is_busy) {
   ScenarioOptions options = kDisks;
   options.lasting = true;
@@ -96,6 +106,10 @@ const Mutant kMutants[] = {
     {Mutation::endless_delta, "lasting: a delta never ends", "catch-up", 4, kBusy},
     {Mutation::mutual_reliance, "lasting: copies rely on each other", "copies", 22, kLasting},
     {Mutation::any_source, "lasting: an old copy replaces a file", "logs", 9, kLasting},
+    {Mutation::same_cluster, "disasters: force draws no new id", "serves", 1, kDisasters},
+    {Mutation::merge_superseded, "disasters: old disks are merged", "serves", 1, kDisasters},
+    {Mutation::merge_unrelated, "disasters: a restored one merges", "serves", 5, kDisasters},
+    {Mutation::join_either, "disasters: a new node joins either", "newcomer", 6, kDisasters},
     {Mutation::stale_base, "splices: only the base is read", "servers", 1, kOneBeam},
     {Mutation::stop_before_start, "stop before start in a move", "updates", 1, kCalm},
     {Mutation::start_before_answer, "start before the first answer", "logs", 1, kCalm},

@@ -237,6 +237,7 @@ class Scenario {
   Group start_apart(Group disks);
   void let_serve(const Group& old);
   void meet(const Group& old);
+  void add_member_beside(const Group& other);
   void expect_to_join(const Group& old);
   void change_state(const std::string& id);
   void change_and_delete();

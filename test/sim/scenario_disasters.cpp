@@ -119,7 +119,10 @@ void Scenario::recover_from_backup() {
       return to_text(answer, 200);
     });
   change_and_delete();
-  meet(start_apart(some_of(lost)));
+
+  const Group old = start_apart(some_of(lost));
+  meet(old);
+  add_member_beside(old);
 }
 
 // Staging has copies of all disks, or of one whose fellow voters it removes by force.
@@ -143,6 +146,7 @@ void Scenario::copy_for_staging() {
     if (std::ranges::count(names_, name) > 0 && status.at("members").size() != names_.size())
       fail("staging", short_name(name) + " has the members " + to_text(status.at("members")));
   meet(staging);
+  add_member_beside(staging);
 }
 
 // A member has long been replaced. Somebody starts it again, and takes the others for lost.
@@ -252,6 +256,29 @@ void Scenario::meet(const Group& old) {
     change_state(disaster_id(2 * random_.below(kDisasterIds / 2)));
     pass(seconds(1));
   }
+}
+
+// A new member may ask either cluster first. It has to be in the ring once the other has stopped.
+void Scenario::add_member_beside(const Group& other) {
+  if (result_.failure) return;
+  const std::string name = new_name();
+  start_among(name, {random_.one_of(random_.percent(50) ? other : names_)});
+  for (int second = 0; second < kSecondsOfMeeting; ++second) {
+    change_state(disaster_id(0));
+    pass(seconds(1));
+  }
+
+  for (const std::string& each : other) {
+    kill_member(each);
+    pass(random_.between(milliseconds(1), seconds(2)));
+  }
+  names_.push_back(name);
+  await("newcomer", [&]() -> std::optional<std::string> {
+    const auto all = statuses();
+    if (!all.contains(name) || !all.contains(names_.front())) return "no answer";
+    if (all.at(name).at("cluster") == all.at(names_.front()).at("cluster")) return std::nullopt;
+    return short_name(name) + " has not joined the cluster that is left";
+  });
 }
 
 void Scenario::expect_to_join(const Group& old) {

@@ -205,6 +205,19 @@ Term catching_up(const SupervisionState& state) {
 
 }  // namespace
 
+Term unrelated_cluster_term(const SupervisionState& state) {
+  NodeSet members = state.views.unrelated();
+  if (members.empty()) return Term::nil();
+
+  const ClusterId own = state.views.claim().cluster;
+  const ClusterId other = state.views.cluster_of(*members.begin());
+  std::erase_if(members, [&](const Term& node) { return state.views.cluster_of(node) != other; });
+  return Term::map({{atom("members"), to_term(members)},
+                    {atom("is_older"), Term::boolean(other < own)},
+                    {atom("birth_ms"), integer(birth_of(other).count())},
+                    {atom("own_birth_ms"), integer(birth_of(own).count())}});
+}
+
 Term status_term(ProcessContext& context, const SupervisionState& state) {
   std::vector<Term> supervisors;
   for (const auto& [name, sup] : state.supervisors)
@@ -247,7 +260,8 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
        {atom("broken_links"), binary(state.links.note())},
        {atom("cut_off"), Term::list(state.ring.hidden())},
        {atom("other_partitions"), other_partitions(state)},
-       {atom("other_cluster"), to_term(state.views.foreign())},
+       {atom("other_cluster"),
+        to_term(state.views.is_undecided() ? NodeSet() : state.views.foreign())},
        {atom("guarantees"), atom(state.views.view()                ? "fenced"
                                  : state.views.has_older_members() ? "older"
                                                                    : "pending")},

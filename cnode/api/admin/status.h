@@ -51,6 +51,10 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 // placement/stats. `known` counts no server that is active on another member.
 Term status_term(ProcessContext&, const SupervisionState&);
 
+// Returns #{members, is_older, birth_ms, own_birth_ms} of a cluster that stays apart from this
+// member's, or [] if none is up.
+Term unrelated_cluster_term(const SupervisionState&);
+
 // Returns #{processes | atoms | ports | descriptors | disk_bytes | memory_bytes => #{used, limit}},
 // without those that the node does not have.
 Term resources_term(const SupervisionState&, const SystemResources&);

@@ -250,11 +250,14 @@ void HealthAssessment::check_members() {
     degraded("other_policy", node_ + " does not run under its partition policy",
              "it is set to " + setting + ", and runs under " + status_["partitions"].text() +
                  " like its ring; give all members the same setting");
-  if (const auto unrelated = status_["unrelated_cluster"].texts(); !unrelated.empty())
+  if (const StatusPart other = status_["unrelated_cluster"]; other.term.is_map())
     degraded("other_cluster", "Nodes of another cluster are connected",
-             "this cluster shares no data with " + phrase::names(unrelated) +
-                 "; stop the nodes of the unwanted cluster, and start them with another cookie, or "
-                 "on empty data directories to make them members");
+             std::string("this node is in the ") + (other["is_older"].is() ? "newer" : "older") +
+                 " of two clusters. It began at " + phrase::utc(other["own_birth_ms"].number()) +
+                 ", and shares no data with " + phrase::names(other["members"].texts()) +
+                 ", whose cluster began at " + phrase::utc(other["birth_ms"].number()) +
+                 ". Stop all nodes of the unwanted one, and start them with another cookie, or on "
+                 "empty data directories to make them members");
   else if (const auto others = status_["other_cluster"].texts(); !others.empty())
     degraded(
         "other_cluster", "Nodes of another cluster are connected",

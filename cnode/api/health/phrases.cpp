@@ -1,8 +1,10 @@
 #include "api/health/phrases.h"
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <cstddef>
+#include <ctime>
 
 namespace supervisorring::phrase {
 namespace {
@@ -41,6 +43,14 @@ std::string names(const std::vector<std::string>& all) {
   if (all.size() > kNamesInASentence)
     text += " and " + std::to_string(all.size() - kNamesInASentence) + " more";
   return text;
+}
+
+std::string utc(std::int64_t since_1970_ms) {
+  const std::time_t seconds = since_1970_ms / 1000;
+  std::tm parts{};
+  gmtime_r(&seconds, &parts);
+  std::array<char, 40> text{};
+  return {text.data(), std::strftime(text.data(), text.size(), "%FT%TZ", &parts)};
 }
 
 std::string command(const std::vector<std::string>& arguments) {

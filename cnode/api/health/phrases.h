@@ -14,6 +14,8 @@ namespace supervisorring::phrase {
 std::string count(std::int64_t number, std::string_view one, std::string_view several);
 // "a, b, c, d, e and 3 more"
 std::string names(const std::vector<std::string>&);
+// "2027-01-04T18:30:00Z"
+std::string utc(std::int64_t since_1970_ms);
 // Returns `ringnode` with these arguments, quoted for a shell.
 std::string command(const std::vector<std::string>& arguments);
 // Describes a load of placement/stats/server_loads.h.

@@ -357,8 +357,8 @@ Term Composition::Impl::status(ProcessContext& context) const {
     fields.emplace_back(atom("unowned"), data);
   if (pause->is_set()) fields.emplace_back(atom("paused"), atom("true"));
   if (pause->is_of_restore()) fields.emplace_back(atom("restoring"), atom("true"));
-  if (const NodeSet others = supervision.state()->views.unrelated(); !others.empty())
-    fields.emplace_back(atom("unrelated_cluster"), to_term(others));
+  if (const Term other = unrelated_cluster_term(*supervision.state()); !other.is_nil())
+    fields.emplace_back(atom("unrelated_cluster"), other);
   if (const auto at = backup_steps->last_backup())
     fields.emplace_back(atom("last_backup"), integer(at->count()));
   if (witness && !witness->loss().empty())

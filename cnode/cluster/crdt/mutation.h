@@ -37,6 +37,10 @@ enum class Mutation {
   endless_delta,        // catching up follows the changed records for as long as they change
   mutual_reliance,      // a corrupt copy is given up for another that is corrupt too
   any_source,           // a file that was set aside is replaced from a member that lacks its writes
+  same_cluster,         // a view that overrules the voters keeps the cluster's id
+  merge_superseded,  // its id wins instead, and the members of the old one hand their states over
+  merge_unrelated,   // a cluster that was restored or copied merges like any other
+  join_either,       // a new member joins either of two clusters that stay apart
 };
 
 #ifdef SUPERVISORRING_MUTANTS

@@ -46,6 +46,11 @@ ClusterId cluster_of_ring(std::int64_t ring) {
   return ring == 0 || ring >= kFirstDatedRing ? ClusterId{ring} : ClusterId::undated;
 }
 
+std::chrono::milliseconds birth_of(ClusterId cluster) {
+  const std::int64_t dated = static_cast<std::int64_t>(cluster) & ~kFirstDatedRing;
+  return std::chrono::milliseconds(dated >> kRandomBitsOfRing);
+}
+
 bool ViewRecord::is_heir_in(const Lineage& other) const {
   const auto is_self = [this](const auto& heir) { return heir.second == replica; };
   return other.has_parent() && other.parent == cluster && installed < other.first_view &&

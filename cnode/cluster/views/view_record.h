@@ -17,6 +17,8 @@ enum class DirectoryId : std::int64_t { unknown = 0 };
 // Returns Voters::ring for a ring that is founded at that time since 1970.
 std::int64_t new_ring_at(std::chrono::microseconds wall, std::uint64_t random);
 ClusterId cluster_of_ring(std::int64_t ring);
+// Returns the time since 1970 at which the id was drawn, which is 0 for an undated one.
+std::chrono::milliseconds birth_of(ClusterId);
 
 // Why a member has no voters.
 enum class Origin : std::uint8_t {

@@ -574,17 +574,19 @@ Term to_short_term(const ClusterClaim& claim) {
 
 Term to_term(const ClusterClaim& claim) {
   return tuple(integer(static_cast<std::int64_t>(claim.cluster)), enum_atom(claim.stage, kStages),
-               Term::boolean(claim.is_empty), to_term(claim.lineage));
+               Term::boolean(claim.is_empty), Term::boolean(claim.has_rival),
+               to_term(claim.lineage));
 }
 
 ClusterClaim read_cluster_claim(const Term& term) {
-  if (!term.is_tuple(2) && !term.is_tuple(4)) throw BadTerm("expected {Cluster, Stage, ...}");
+  if (!term.is_tuple(2) && !term.is_tuple(5)) throw BadTerm("expected {Cluster, Stage, ...}");
   ClusterClaim claim{ClusterId{term[0].to_int64()},
                      read_enum<ClusterClaim::Stage>(term[1], kStages)};
   if (term.is_tuple(2)) return claim;
 
   claim.is_empty = term[2].is_atom("true");
-  claim.lineage = read_lineage(term[3]);
+  claim.has_rival = term[3].is_atom("true");
+  claim.lineage = read_lineage(term[4]);
   if (claim.lineage.exists() && claim.lineage.cluster != claim.cluster)
     throw BadTerm("expected the lineage of the claimed cluster");
   return claim;
@@ -637,7 +639,9 @@ void Views::begin_cluster(const NextView& next, const Promises& promises) {
   const auto cannot_follow = [this](const auto& each) {
     return around_.without_lineage.contains(each.first);
   };
-  if (record_.cluster == ClusterId::none || std::ranges::any_of(promises, cannot_follow)) return;
+  if (record_.cluster == ClusterId::none || std::ranges::any_of(promises, cannot_follow) ||
+      mutated(Mutation::same_cluster))
+    return;
 
   // The clock may be behind, or may not have moved since the last new id.
   const ClusterId after{static_cast<std::int64_t>(record_.cluster) + 1};
@@ -646,7 +650,9 @@ void Views::begin_cluster(const NextView& next, const Promises& promises) {
                   .first_view = next.view.number,
                   .ring = next.view.voters.ring};
   for (const auto& [node, promise] : promises) lineage.heirs.emplace(node, promise.replica);
-  if (next.succession == Succession::supersedes) {
+  if (mutated(Mutation::merge_superseded)) {
+    lineage.cluster = ClusterId{static_cast<std::int64_t>(record_.cluster) - 1};
+  } else if (next.succession == Succession::supersedes) {
     lineage.ancestors = record_.lineage.ancestors;
     if (lineage.ancestors.size() >= kMaxAncestors)
       lineage.ancestors.erase(lineage.ancestors.begin());

@@ -48,12 +48,13 @@ struct ClusterClaim {
     learns,      // it has heard of voters, and has not been in their view
     has_voters,  // and cannot serve at the moment
     serves,
-    yields,  // it hands its states to an older cluster, or has been superseded
+    yields,  // it hands its states to an older cluster, has been superseded, or is undecided
   };
   ClusterId cluster = ClusterId::none;
   Stage stage = Stage::unfounded;
-  bool is_empty = false;  // it has no states and no dynamic children
-  Lineage lineage = {};   // of `cluster`
+  bool is_empty = false;   // it has no states and no dynamic children
+  bool has_rival = false;  // a member of a cluster that stays apart from this one is up
+  Lineage lineage = {};    // of `cluster`
   bool operator==(const ClusterClaim&) const = default;
 };
 Term to_term(const ClusterClaim&);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/crdt/mutation.h"
 #include "cluster/member/requests.h"
 
 namespace supervisorring {
@@ -13,7 +14,8 @@ void ClusterClaims::start(Views& core) {
 
 ClusterClaim ClusterClaims::claim() const {
   ClusterClaim own = core_ ? core_->claim() : ClusterClaim{};
-  if (is_yielding_) own.stage = ClusterClaim::Stage::yields;
+  if (is_yielding_ || is_undecided_) own.stage = ClusterClaim::Stage::yields;
+  own.has_rival = has_rival_;
   own.is_empty = is_empty_ && own.cluster != ClusterId::none;
   return own;
 }
@@ -66,21 +68,55 @@ Result<bool> ClusterClaims::on_claim(const Term& node, const Term& term) {
 }
 
 void ClusterClaims::refresh(ProcessContext& context) {
+  is_undecided_ = has_rival_ = false;
   if (!settings_.uses_voters()) return;
-  if (const auto oldest = oldest_that_serves()) core_->meet(claims_.at(oldest->member));
-  // A member that has been removed by force is no longer in its successor's ring.
-  for (const auto& [node, theirs] : claims_) core_->meet(theirs.lineage);
+
+  is_undecided_ = std::ranges::any_of(
+      claims_, [this](const auto& each) { return deters(each.second) && is_in_ring(each.first); });
+  if (!is_undecided_) pass_claims_to_core();
 
   NodeSet foreign;
   for (const auto& [node, theirs] : claims_) {
-    if (!std::ranges::binary_search(ring_.nodes(), node, precedes)) continue;
-    core_->meet(theirs);
-    core_->meet(theirs.lineage);
-    if (kinship_of(node) != Kinship::foreign || !ring_.is_up(node)) continue;
+    if (!is_in_ring(node) || kinship_of(node) != Kinship::foreign || !ring_.is_up(node)) continue;
     foreign.insert(node);
     if (!foreign_.contains(node)) warn_of(context, node, theirs);
   }
   foreign_ = std::move(foreign);
+  has_rival_ = !unrelated().empty();
+}
+
+bool ClusterClaims::is_in_ring(const Term& node) const {
+  return std::ranges::binary_search(ring_.nodes(), node, precedes);
+}
+
+void ClusterClaims::pass_claims_to_core() {
+  if (const auto oldest = oldest_that_serves()) core_->meet(claims_.at(oldest->member));
+  // A member that has been removed by force is no longer in its successor's ring.
+  for (const auto& [node, theirs] : claims_) core_->meet(theirs.lineage);
+
+  for (const auto& [node, theirs] : claims_) {
+    if (!is_in_ring(node)) continue;
+    core_->meet(theirs);
+    core_->meet(theirs.lineage);
+  }
+}
+
+// A member with voters and no cluster is in the middle of a founding, so it has chosen.
+bool ClusterClaims::deters(const ClusterClaim& theirs) const {
+  return theirs.has_rival && core_ != nullptr && core_->record().cluster == ClusterId::none &&
+         !core_->voters().exist() && !mutated(Mutation::join_either);
+}
+
+// A member that yields, or is undecided, is on its way into one of the clusters.
+NodeSet ClusterClaims::unrelated() const {
+  NodeSet nodes;
+  if (is_yielding_ || is_undecided_) return nodes;
+
+  for (const auto& [node, theirs] : claims_)
+    if (foreign_.contains(node) && theirs.stage != ClusterClaim::Stage::yields &&
+        !may_merge_with(node))
+      nodes.insert(node);
+  return nodes;
 }
 
 // Its own side tells of a younger cluster that merges, and ClusterMerge of one that is joined.
@@ -88,7 +124,7 @@ void ClusterClaims::warn_of(ProcessContext& context, const Term& node,
                             const ClusterClaim& theirs) const {
   const Lineage& lineage = core_->record().lineage;
   if (older_cluster() || core_->is_superseded() || lineage.ancestors.contains(theirs.cluster) ||
-      lineage.parent == theirs.cluster)
+      lineage.parent == theirs.cluster || is_undecided_ || theirs.cluster == ClusterId::none)
     return;
 
   if (!may_merge_with(node))
@@ -105,6 +141,7 @@ void ClusterClaims::warn_of(ProcessContext& context, const Term& node,
 }
 
 bool ClusterClaims::may_merge_with(const Term& node) const {
+  if (mutated(Mutation::merge_superseded) || mutated(Mutation::merge_unrelated)) return true;
   const auto found = claims_.find(node);
   return !core_->record().lineage.exists() &&
          (found == claims_.end() || !found->second.lineage.exists());
@@ -120,12 +157,12 @@ bool ClusterClaims::is_about_to_follow(const Term& node, const ClusterClaim& the
 // Beside a legacy member there are no views, so nobody is kept apart.
 Kinship ClusterClaims::kinship_of(const Term& node) const {
   if (node == ring_.self()) return Kinship::same;
-  if (is_yielding_) return Kinship::foreign;
+  if (is_yielding_ || is_undecided_) return Kinship::foreign;
   const auto found = claims_.find(node);
   if (found == claims_.end()) return Kinship::same;
 
   const ClusterClaim& theirs = found->second;
-  if (theirs.stage == ClusterClaim::Stage::yields) return Kinship::foreign;
+  if (theirs.stage == ClusterClaim::Stage::yields || deters(theirs)) return Kinship::foreign;
   const ClusterId own = core_ ? core_->record().cluster : ClusterId::none;
   if (!settings_.uses_voters() || theirs.cluster == ClusterId::none || theirs.cluster == own ||
       legacy_.any())

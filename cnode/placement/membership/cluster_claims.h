@@ -5,6 +5,10 @@
 //
 // Members of different clusters share gossip, but neither views nor data, until they merge. They
 // never do if either has a lineage (cluster/views/lineage.h), except that an empty one joins.
+//
+// A new member cannot know which of two such clusters is the wanted one. So it is undecided, and
+// stays out of both, until one is gone. The members of both tell it so in their claims, because it
+// would otherwise join the cluster whose hello comes first.
 #pragma once
 
 #include <map>
@@ -34,6 +38,7 @@ class ClusterClaims final : public PeerTopic {
   // ---- this member ------------------------------------------------------------------------------
   ClusterClaim claim() const;
   bool is_yielding() const { return is_yielding_; }
+  bool is_undecided() const { return is_undecided_; }
   void set_yielding(bool yields) { is_yielding_ = yields; }
   void set_empty(bool is_empty) { is_empty_ = is_empty; }
   bool is_announced() const { return claim() == announced_; }
@@ -60,6 +65,10 @@ class ClusterClaims final : public PeerTopic {
   auto nodes() const { return std::views::keys(claims_); }
   // Returns the up members of other clusters.
   const NodeSet& foreign() const { return foreign_; }
+  // Returns those of them whose cluster will not merge with this one.
+  NodeSet unrelated() const;
+  // REQUIRES: `node` is among nodes().
+  ClusterId cluster_of(const Term& node) const { return claims_.at(node).cluster; }
   // Returns the connected members that read only the short form of a claim.
   const NodeSet& without_lineage() const { return without_lineage_; }
   Kinship kinship_of(const Term& node) const;
@@ -75,6 +84,9 @@ class ClusterClaims final : public PeerTopic {
 
  private:
   void send_to(ProcessContext&, const Term& node) const;
+  bool is_in_ring(const Term& node) const;
+  void pass_claims_to_core();
+  bool deters(const ClusterClaim& theirs) const;
   bool is_about_to_follow(const Term& node, const ClusterClaim& theirs) const;
   bool yields_to(const Term& node, const ClusterClaim& theirs) const;
   void warn_of(ProcessContext&, const Term& node, const ClusterClaim& theirs) const;
@@ -86,6 +98,8 @@ class ClusterClaims final : public PeerTopic {
   ClusterClaim announced_;
   bool is_yielding_ = false;
   bool is_empty_ = false;
+  bool is_undecided_ = false;
+  bool has_rival_ = false;
   std::map<Term, ClusterClaim, Precedes> claims_;
   NodeSet foreign_;
   NodeSet without_lineage_;

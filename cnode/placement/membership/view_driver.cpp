@@ -157,7 +157,7 @@ bool ViewDriver::awaits_maps() const {
 }
 
 bool ViewDriver::is_catching_up() const {
-  if (!stores_->is_embedded() || !core_) return false;
+  if (!stores_->is_embedded() || !core_ || is_undecided()) return false;
   const Stores::Transfer transfer = stores_->transfer();
   if (transfer == Stores::Transfer::specs) return true;
   if (transfer == Stores::Transfer::checkpoints) return awaited_maps_ || !is_active();
@@ -205,7 +205,7 @@ bool ViewDriver::has_to_hand_off() const {
 
 // Only next_view() knows the latest voters, so a member takes part whatever its own record says.
 bool ViewDriver::takes_part() const {
-  if (awaited_maps_ || is_yielding()) return false;
+  if (awaited_maps_ || is_yielding() || is_undecided()) return false;
   if (!uses_voters() && (ring_.minority() || majority() == Majority::absent)) return false;
   return ring_.is_up(ring_.self()) ? ring_.settled() || ring_.minority() : has_to_hand_off();
 }
@@ -465,7 +465,8 @@ Majority ViewDriver::majority() const {
   if (is_yielding()) return Majority::absent;
   const NodeSet up = present();
   if (voters().exist()) return voters().has_quorum(up) ? Majority::present : Majority::absent;
-  if (uses_voters()) return claims_.oldest_that_serves() ? Majority::present : Majority::by_gossip;
+  if (is_undecided() || (uses_voters() && claims_.oldest_that_serves())) return Majority::present;
+  if (uses_voters()) return Majority::by_gossip;
   const Electorate& electorate = electorate_.electorate();
   const Voters recent = voters_beside_database();
   if (recent.has_quorum(up) && 2 * up.size() > recent.least()) return Majority::present;
@@ -526,6 +527,8 @@ void ViewDriver::tick(ProcessContext& context) {
   file_.retry(context);
   legacy_.prune(incarnations_);
   claims_.set_empty(is_empty());
+  // The last member of one cluster may disconnect when it is down already.
+  if (is_undecided()) refresh(context);
   if (!claims_.is_announced()) perform(context);
   if (settings_.nano_ring == nullptr || !ring_.settled() || !is_active() || !foreign().empty())
     return;
@@ -602,12 +605,6 @@ std::int64_t ViewDriver::new_ring(const ProcessContext& context) const {
 bool ViewDriver::is_empty() const {
   const store::Header& header = stores_->records.replica().header();
   return header.clock.empty() && header.records == 0 && stores_->lists.size() == 0;
-}
-
-NodeSet ViewDriver::unrelated() const {
-  NodeSet nodes = foreign();
-  std::erase_if(nodes, [this](const Term& node) { return may_merge_with(node); });
-  return nodes;
 }
 
 void ViewDriver::stop_if_superseded(ProcessContext& context) {

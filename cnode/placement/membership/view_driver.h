@@ -125,7 +125,10 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool has_serving_sibling() const { return claims_.has_serving_sibling(); }
   bool may_merge_with(const Term& node) const { return claims_.may_merge_with(node); }
   // Returns the up members of other clusters that will not merge with this one.
-  NodeSet unrelated() const;
+  NodeSet unrelated() const { return claims_.unrelated(); }
+  ClusterId cluster_of(const Term& node) const { return claims_.cluster_of(node); }
+  // This member is new, and joins neither of two clusters that stay apart.
+  bool is_undecided() const { return claims_.is_undecided(); }
   // This member has met a cluster that supersedes its own, and serves no more.
   bool is_superseded() const { return core_ && core_->is_superseded(); }
   // It has to hear each hello before this driver does.

@@ -26,8 +26,15 @@ std::string Availability::why_no_view(Instant now) const {
   if (views_.is_superseded())
     return "the cluster has been recovered without this node, which is about to restart empty";
   if (views_.is_yielding()) return "the node hands its states to an older cluster; wait for that";
+  if (views_.is_undecided())
+    return "two clusters that share no data are connected, and this node joins neither. The status "
+           "of their members tells them apart; stop the nodes of the unwanted one";
   if (stores_.lists.lacks_source()) return kNoListRemedy;
   if (ring_.minority() && !links_.note().empty()) return links_.note();
+  // The usual advice to remove members by force would bring obsolete states back into service.
+  if (!views_.unrelated().empty() && (ring_.minority() || !core->refusal().empty()))
+    return "its cluster has no quorum, and another cluster is connected; stop the nodes of the "
+           "unwanted one before you start or remove any member";
   if (core != nullptr && !core->refusal().empty()) return core->refusal();
   if (ring_.minority() && views_.voters().exist())
     return too_few_voters(views_.voters(), views_.present());

@@ -1,13 +1,12 @@
 #include "program/cli/message_commands.h"
 
-#include <array>
 #include <chrono>
-#include <ctime>
 #include <functional>
 #include <ostream>
 #include <unordered_set>
 #include <vector>
 
+#include "api/health/phrases.h"
 #include "program/cli/admin_client.h"
 #include "program/cli/fields.h"
 #include "supervisorring/external_format.h"
@@ -20,14 +19,6 @@ constexpr std::chrono::seconds kMessageChangeTakes{25};
 
 using AskMessages = std::function<Term(const Term& request)>;
 
-std::string utc_text(const Term& milliseconds) {
-  const std::time_t seconds = milliseconds.to_int64() / 1000;
-  std::tm parts{};
-  gmtime_r(&seconds, &parts);
-  std::array<char, 40> text{};
-  return {text.data(), std::strftime(text.data(), text.size(), "%FT%TZ", &parts)};
-}
-
 bool is_overdue_entry(const Term& entry) { return text_of(entry, "overdue") == "true"; }
 
 void print_message(const Term& entry, std::ostream& out) {
@@ -36,7 +27,8 @@ void print_message(const Term& entry, std::ostream& out) {
   for (const char* key : {"name", "to", "from", "every"})
     if (const Term* const value = entry.find(key)) out << ' ' << key << ' ' << to_text(*value, 300);
   const Result<Term> message = decode_whole(entry.at("message").bytes());
-  out << (entry.find("suspended") != nullptr ? " suspended" : " at " + utc_text(entry.at("at")))
+  out << (entry.find("suspended") != nullptr ? " suspended"
+                                             : " at " + phrase::utc(entry.at("at").to_int64()))
       << ": " << (message ? to_text(*message, 1'000) : message.error()) << '\n';
   if (entry.find("reason") != nullptr) out << "  " << text_of(entry, "reason") << '\n';
 }

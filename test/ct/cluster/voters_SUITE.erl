@@ -106,7 +106,8 @@ a_restored_cluster_stays_apart(Config) ->
 
     true = in(Production, fun() -> net_kernel:connect_node(Node) end),
     await_log(Production, "The two share no data"),
-    ?assert(has(ring_cluster:status(node_name("a")), "shares no data with s@.*another cookie")),
+    ?assert(has(ring_cluster:status(node_name("a")),
+                "in the newer of two clusters. It began at 20.*no data with s@.*another cookie")),
     ?assertEqual([6, 1], [call(Production, Id, {add, 1}) || Id <- [1, 2]]),
     ?assertEqual([1001, 1001], [call(Staging, Id, {add, 1}) || Id <- [1, 2]]),
     ?assertNot(has(ring_cluster:status(node_name("a")), "PAUSED")),

@@ -20,7 +20,9 @@ all() ->
     [under_quorum, under_keep_all, with_postgres, the_move_to_postgres_fires_no_timer_twice,
      a_member_of_the_last_release_pauses_too, a_stored_pause_opens,
      the_stored_pause_of_a_restore_opens, a_lost_quorum_is_recovered, superseded_data_is_read,
-     a_dead_machine_is_replaced].
+     a_dead_machine_is_replaced, lost_machines_are_replaced_with_postgres,
+     old_disks_start_beside_a_restored_cluster, the_timer_keeps_the_last_good_backups,
+     an_upgrade_and_its_rollback_keep_the_cluster].
 
 init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
@@ -180,6 +182,7 @@ superseded_data_is_read(_Config) ->
     Returned = voters_kit:begin_start("app7", [Survivor], ?PRODUCTION),
     server_kit:await_owners(Survivor, pool, ["app4", "app7"]),
     ?assertEqual([3], add_to_all(Returned)),
+    ?assertEqual([], [Text || {error, Text, _} <- in(Returned, fun log_lines:events/0)]),
 
     [Run, Backup] = runbook_kit:blocks("operate/runbook.md", "Read superseded data"),
     ["ringnode" | Words] = lists:droplast(words(Run)),
@@ -205,9 +208,84 @@ a_dead_machine_is_replaced(_Config) ->
     ring_cluster:kill_together([Second]),
     ?assertEqual([3], add_to_all(New)).
 
+lost_machines_are_replaced_with_postgres(_Config) ->
+    [Ready, Status, _] = runbook_kit:blocks("operate/runbook.md", "Replace a dead machine"),
+    Env = maps:merge(?PRODUCTION, postgres()),
+    [Survivor | Lost] = production_ring(Env),
+    ring_cluster:kill_together(Lost),
+    await_output(Status, "NOT SERVING.*which is no quorum"),
+
+    New = [voters_kit:begin_start(Name, [Survivor], Env) || Name <- ["app7", "app8"]],
+    await_output(Ready, "^ready"),
+    await_output(Status, "health: ok"),
+    ?assertEqual([2], add_to_all(hd(New))).
+
+%% A new node joined the older cluster. The status of its members advised a removal by force, and
+%% read the same as that of the restored ones.
+old_disks_start_beside_a_restored_cluster(_Config) ->
+    [Backup, Restore] = runbook_kit:blocks("operate/storage.md", "Backup and restore"),
+    Dead = production_ring(),
+    type_on_hosts(Backup),
+    ring_cluster:kill_together(Dead),
+    [First | _] = embedded_kit:ring(["app7", "app8"], ?PRODUCTION),
+    type_on_hosts(string:replace(Restore, "10.0.0.4", "10.0.0.7")),
+    ?assertEqual([2], add_to_all(First)),
+
+    Lone = voters_kit:begin_start("app5", [First], ?PRODUCTION),
+    await_output("ringnode status --name app@10.0.0.7", "in the newer of two clusters"),
+    OfLone = "ringnode status --name app@10.0.0.5",
+    await_output(OfLone, "another cluster is connected.*in the older of two clusters"),
+    ?assertNot(has(type_on_hosts(OfLone), "--force")),
+
+    Old = [Lone, voters_kit:begin_start("app6", [Lone], ?PRODUCTION)],
+    embedded_kit:await_ready(Lone),
+    ?assertMatch({10, _}, ring_cluster:command(node_name("app5"),
+                                               words("backup --strict old.backup"))),
+    New = voters_kit:begin_start("app9", Old, ?PRODUCTION),
+    await_output("ringnode status --name app@10.0.0.9", "this node joins neither"),
+    ?assertEqual([3], add_to_all(First)),
+
+    ring_cluster:kill_together(Old),
+    server_kit:await_owners(New, pool, ["app7", "app8", "app9"]),
+    ?assertEqual([4], add_to_all(New)).
+
+%% A backup that was empty or stale took the place of a good one.
+the_timer_keeps_the_last_good_backups(_Config) ->
+    Folder = filename:join(get(directory), "timer"),
+    Earlier = ["ring-20010101T000000Z.backup", "ring-20010102T000000Z.backup"],
+    ok = file:make_dir(Folder),
+    [ok = file:write_file(filename:join(Folder, Name), "") || Name <- Earlier],
+    [Survivor | Lost] = embedded_kit:ring(["app4", "app5", "app6"], ?PRODUCTION),
+    ?assert(has(run_backup_service(Folder), "has no states")),
+    ?assertEqual(Earlier, filelib:wildcard("*", Folder)),
+
+    [1] = add_to_all(Survivor),
+    ?assert(has(run_backup_service(Folder), "15 states")),
+    ["ring-20010102T000000Z.backup", _New] = Kept = filelib:wildcard("*", Folder),
+
+    ring_cluster:kill_together(Lost),
+    await_output("ringnode status --name app@10.0.0.4", "1 of 3 voters is up"),
+    ?assert(has(run_backup_service(Folder), "no backup is written.*possibly stale")),
+    ?assertEqual(Kept, filelib:wildcard("*", Folder)).
+
+%% Runs the unit's commands as systemd does, which stops at the first that fails.
+run_backup_service(Folder) ->
+    Unit = filename:join(ring_cluster:root(), "cnode/program/package/ringnode-backup.service"),
+    {ok, Text} = file:read_file(Unit),
+    Plain = re:replace(string:replace(Text, "\\\n", " "), "([$%])\\1", "\\1", [global]),
+    {match, Commands} = re:run(Plain, "^ExecStart\\w*=(.*)",
+                               [global, multiline, {capture, [1], list}]),
+    Flags = lists:concat(["--name ", node_name("app4"), " --cookie-file ",
+                          ring_cluster:cookie_file()]),
+    os:cmd(lists:concat(["cd '", Folder, "' && export KEEP_BACKUPS=2 BACKUP_FLAGS='", Flags,
+                         "' PATH='", filename:dirname(ring_cluster:executable()), "':$PATH"
+                         | [" && " ++ Command || [Command] <- Commands]])).
+
 %% Three BEAMs with the README's settings. The node appN stands for the page's app@10.0.0.N.
-production_ring() ->
-    Members = embedded_kit:ring(["app4", "app5", "app6"], ?PRODUCTION),
+production_ring() -> production_ring(?PRODUCTION).
+
+production_ring(Env) ->
+    Members = embedded_kit:ring(["app4", "app5", "app6"], Env),
     [1] = add_to_all(hd(Members)),
     Members.
 
@@ -220,7 +298,8 @@ await_output(Block, Pattern) ->
     end, true).
 
 type_on_hosts(Block) ->
-    Local = re:replace(Block, "app@10.0.0.(\\d)", "app\\1@127.0.0.1", [global, {return, list}]),
+    Local = re:replace(Block, "\\w*app@10.0.0.(\\d)", "app\\1@127.0.0.1",
+                       [global, {return, list}]),
     lists:map(fun("ringnode " ++ Line) ->
         {0, Output} = ring_cluster:command(words(Line) ++
                                            ["--cookie-file", ring_cluster:cookie_file()]),
@@ -239,6 +318,36 @@ pause_beside(Release) ->
      || Command <- ["restore --exact ring.backup", "restore --paused ring.backup", "pause"]],
     ?assert(has(ring_cluster:status(node_name("x")), "PAUSED: ")),
     ?assertMatch({0, _}, ringnode("restore --overwrite ring.backup")).
+
+an_upgrade_and_its_rollback_keep_the_cluster(_Config) ->
+    release_kit:with_last(fun upgrade_and_roll_back/1).
+
+%% With that setting, the upgraded members give the cluster a lineage.
+upgrade_and_roll_back(Last) ->
+    Start = fun(Root, Name, Others) ->
+        Member = release_kit:boot(Root, Name, Others, (?PRODUCTION)#{bootstrap => manual}),
+        embedded_kit:supervise(Member),
+        Member
+    end,
+    #{node := Node} = A = Start(Last, "a", []),
+    ?assertMatch({0, _}, ring_cluster:command(Node, ["bootstrap"])),
+    Founders = [A | [Start(Last, Name, [A]) || Name <- ["b", "c"]]],
+    lists:foreach(fun embedded_kit:await_ready/1, Founders),
+    Cluster = voters_kit:status(A, cluster),
+
+    Restart = fun({Root, Name}, [Old | Others]) ->
+        Count = embedded_kit:call(Old, 1, {add, 1}),
+        voters_kit:stop(Old),
+        Members = Others ++ [New = Start(Root, Name, Others)],
+        embedded_kit:await_ready(New),
+        [?assertMatch(#{cluster := Cluster, other_cluster := []},
+                      in(Each, fun supervisorring:status/0))
+         || Each <- Members],
+        ?assertEqual(Count, embedded_kit:call(New, 1, get)),
+        Members
+    end,
+    Steps = [{Root, Name} || Root <- [ring_cluster:root(), Last], Name <- ["a", "b", "c"]],
+    ?assertEqual(6, embedded_kit:call(hd(lists:foldl(Restart, Founders, Steps)), 1, get)).
 
 a_stored_pause_opens(_Config) -> opens("pause-1/children.db", "PAUSED: ").
 

@@ -1,4 +1,4 @@
-# `make help` lists the targets, and test/README.md maps the tests.
+# `make help` and `make help-all` list the targets, and test/README.md maps the tests.
 
 JOBS  := $(or $(JOBS),$(shell sh scripts/jobs))
 SLOTS  = $$((7 * $(JOBS) / 2))
@@ -11,21 +11,19 @@ export PATH := $(PATH):$(CURDIR)/_build/tools
 test test-all test-extra test-releases check lint-new: \
   export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
 
-.PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
-  newer-otp test-tutorials test-oracle app-package test-app-package test-example \
-  release-binaries static-arm64 app-package-arm64 test-platforms test-arm64 test-macos \
-  test test-all test-extra tidy test-cpp test-erl test-elixir test-dependency test-packages \
-  test-releases interop static package release docs format lint bench asan tsan fuzz soak sim \
-  clean uptime volume help configure-tests prepare-tests docs-tools hexdocs
+# Every target but a file is a command, whatever the tree has of that name.
+.PHONY: $(shell sed -n 's/^\([a-z][a-z0-9 -]*\):.*/\1/p' Makefile)
 
 ##@ Build
 
-all: setup erl ## install what is missing, and build the application
+all: setup erl #! install what is missing, and build the application
 
-# A line that begins with "##@" is the heading of a group.
+# `help` lists the targets whose description follows "#!". A line with "##@" is a group's heading.
 help:
-	@awk -F ':.* ## ' '/^##@ / { print "\n" substr($$0, 5) } \
-	  /^[a-z0-9 -]+:.* ## / { printf "  %-24s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.* #! ' '/^[a-z-]+:.* #! / { printf "  %-10s %s\n", $$1, $$2 }' Makefile
+help-all: #! list all targets
+	@awk -F ':.* #[#!] ' '/^##@ / { print "\n" substr($$0, 5) } \
+	  /^[a-z0-9 -]+:.* #[#!] / { printf "  %-24s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 setup: ## install or name the missing tools and libraries
 	@scripts/setup
@@ -47,27 +45,25 @@ configure-tests: $(BUILD)/build.ninja
 	@grep -q '^SUPERVISORRING_TESTS:BOOL=ON' $(BUILD)/CMakeCache.txt || \
 	  cmake -DSUPERVISORRING_TESTS=ON $(BUILD) >/dev/null
 
-# For C++ workers and programs: ringnode, the headers, the library.
 PREFIX ?= /usr/local
-install: setup priv ## install the program, headers and library in PREFIX
+install: setup priv #! install ringnode and the C++ library in PREFIX
 	@cmake --install $(BUILD) --prefix $(PREFIX) >/dev/null && echo "installed in $(PREFIX)"
 
 # The OTP application; its compile hook makes `priv`.
 erl: ## build the application
 	@rebar3 compile
 
-demo: setup erl ## start the demo
+demo: setup erl #! start a cluster on this machine, to try it out
 	@test/demo/demo.sh
 
-demo-stop: ## stop the demo
+demo-stop: #! stop that cluster
 	@test/demo/demo.sh stop
 
-# The application, the program and the C++ tests.
 build: setup erl configure-tests ## build the application and the C++ tests
 	@cmake --build $(BUILD) -j $(JOBS)
 
 # HTML in _build/docs: the pages, the Elixir and Erlang modules, the C++ classes.
-docs: erl docs-tools ## build the HTML documentation
+docs: erl docs-tools #! build the manual as HTML
 	@rm -rf _build/docs && mkdir -p _build/docs/modules
 	@escript docs/html/modules.escript _build/default/lib/supervisorring _build/docs/modules
 	@doxygen docs/html/Doxyfile
@@ -82,7 +78,7 @@ hexdocs: erl ## build the documentation with ExDoc
 docs-tools:
 	@scripts/setup doxygen doxygen-awesome-css
 
-clean: ## delete what was built
+clean: #! delete what was built
 	@rm -rf _build priv/ringnode priv/lib*.so test/elixir/_build test/legacy/_build
 
 ##@ Package
@@ -136,7 +132,7 @@ release-binaries: package static
 
 # A first answer, within three minutes after `make build`.
 CHECK_SUITES = checkpoint child one_member shim
-check: build lint-tools ## run the quick checks and a few tests
+check: build lint-tools #! run the quick checks and a few tests
 	@.ci/lint quick
 	@ctest --test-dir $(BUILD) -j $(SLOTS) --output-on-failure -R '^(unit.*|story|ringsim_replays)$$'
 	@test/ct/run.sh $(CHECK_SUITES:%=%_SUITE)
@@ -152,7 +148,7 @@ prepare-tests: setup erl configure-tests
 	@cmake --build $(BUILD) -j $(JOBS) --target ringnode chaos_client
 
 # Most unit tests, a suite or more for each part, ExUnit, and some seeds of the simulator and chaos.
-test: prepare-tests ## run the main tests, with fixed seeds
+test: prepare-tests #! run the main tests
 	@$(CTEST) --label-exclude 'long|extra'
 
 # Those, the other suites, more seeds, the upgrades, dependent projects and the documentation.
@@ -198,7 +194,6 @@ test-releases: build ## run the programs and tests of earlier releases
 test-dependency: erl static ## build and run projects that depend on this one
 	@BUILD=$(abspath $(BUILD)) test/dependency/run.sh
 
-# Follows the tutorials step by step, in empty folders.
 test-tutorials: erl ## follow the tutorials
 	@test/dependency/run.sh elixir_tutorial erlang_tutorial cpp_tutorial
 
@@ -239,7 +234,7 @@ interop: setup erl ## run all tests on other releases of Debian
 ##@ Check the code
 
 # All C++ files and the new Elixir files. Erlang keeps to .editorconfig by hand.
-format: ## format the code
+format: #! format the code
 	@scripts/setup clang-format
 	@{ git ls-files '*.h' '*.cpp'; .ci/new-files '*.h' '*.cpp' '*.cc'; } | xargs clang-format -i
 	@.ci/new-files '*.ex' '*.exs' | xargs -r mix format

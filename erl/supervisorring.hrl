@@ -12,6 +12,15 @@
 -define(OWES_KEY, supervisorring_owes_replies). % `true' in a suspended server with deferred calls
 -define(CASTS_KEY, supervisorring_casts).       % {Child, QueuedCasts} in a server that shuts down
 
+%% What the store has of a server on demand. docs/internals/formats.md has the format.
+-define(PLAIN_FORMAT, 1).
+-define(ROWS_FORMAT, 2). % Release 0.6 refuses it, so it never loads a server without its rows.
+-define(IS_KNOWN_FORMAT(Format), (Format =:= ?PLAIN_FORMAT orelse Format =:= ?ROWS_FORMAT)).
+-record('$server', {format = ?PLAIN_FORMAT, version, state, horizon = 0, entries = #{}}).
+%% The keys of two expired entries. One marks a deleted server, and one has the size of its rows.
+-define(DELETED_MARK, '$deleted').
+-define(ROWS_MARK, '$rows').
+
 %% Tells a handoff that another function of the user has run than the one that it called.
 -define(RAN(Function), {'$supervisorring_ran', Function}).
 

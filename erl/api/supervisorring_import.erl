@@ -8,6 +8,8 @@
 %% room for three times the size of the file, and stays only if the calling process is killed.
 -module(supervisorring_import).
 
+-include("../supervisorring.hrl").
+
 -include_lib("kernel/include/file.hrl").
 
 -export([write/3, write_enumerable/3]).
@@ -189,7 +191,7 @@ saved_record(Id, State, #spool{import = #import{module = Module}, version = Vers
     try supervisorring_saved_state:check(Module, Saved, Snapshot)
     catch exit:{not_saved, Why} -> error({supervisorring, {not_saved, Id}, {reason, Why}})
     end,
-    term_to_binary({'$server', 1, Version, Saved, 0, #{}}, [{minor_version, 2}]).
+    term_to_binary(#'$server'{version = Version, state = Saved}, [{minor_version, 2}]).
 
 dump(_Id, State, #spool{has_dump = false}) ->
     State;

@@ -101,8 +101,9 @@ states_in({Sup, _Id}, _Module, {error, Why}) ->
     exit({Why, {supervisorring, fold_states, [Sup]}});
 states_in(Server, Module, Bytes) ->
     case binary_to_term(Bytes) of
-        {'$server', 1, _, _, _, #{'$deleted' := _}} -> [];
-        {'$server', Format, Version, Saved, _, _} when Format =:= 1; Format =:= 2 ->
+        #'$server'{format = ?PLAIN_FORMAT, entries = #{?DELETED_MARK := _}} -> [];
+        #'$server'{format = Format, version = Version, state = Saved}
+          when ?IS_KNOWN_FORMAT(Format) ->
             [upgraded(Server, Module, Version, Saved)];
         Checkpoint -> [Checkpoint]
     end.

@@ -28,10 +28,10 @@ restored(Part, Default) ->
         [] -> Default
     end.
 
-state_in({'$server', _, _, State, _, Entries} = Record, Default) ->
+state_in(#'$server'{state = State, entries = Entries} = Record, Default) ->
     case own_server() of
         none -> Record;
-        _ when is_map_key('$deleted', Entries) -> Default;
+        _ when is_map_key(?DELETED_MARK, Entries) -> Default;
         _ -> State
     end;
 state_in(State, _Default) ->

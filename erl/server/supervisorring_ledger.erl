@@ -1,12 +1,24 @@
 %% What a server on demand owes its callers and the store: the open calls, the next write, and the
-%% replies that wait for a write. cnode/worker/server/server_ledger.h is the same for a C++ server,
-%% and has the states of a call and the invariants.
+%% replies that wait for a write. It is a value of the server's process (supervisorring_front), and
+%% sends the replies itself. cnode/worker/server/server_ledger.h is the same for a C++ server.
+%%
+%% admit/4 opens a call, which is then `queued'. When its handler has returned, step/4 answers it,
+%% or step/3 leaves it deferred until answer/3. A step is one callback's change of the state, rows,
+%% timers and messages. take_write/2 begins a write of all unsaved steps, and written/2 ends it. One
+%% write is open at a time, so the steps that end meanwhile share the next one.
 %%
 %% A saved reply stays on every replica until the next save, or for as long as its idempotency key.
-%% A call that changes nothing saves none, so a large result costs least if a separate cast counts
-%% it.
+%%
+%% Invariants, which check_invariants/1 tests:
+%%   1. No reply leaves before the store has every step before it, and none waits without a write.
+%%   2. A retry finds its open call, and so gets the same result.
+%%   3. A write has an entry for each call that its state may reflect, so that a successor does not
+%%      run it again. That of a deferred call is `reply_lost' until the call is answered.
+%%   4. A new timer or message is part of the next write. Only an erasure may wait without one.
+%%   5. The posts of the activation are held, staged or in the table, and so never lost by a step.
 -module(supervisorring_ledger).
 
+-include("../supervisorring.hrl").
 -include("supervisorring_requests.hrl").
 
 -export([load/1, snapshot/1, admit/4, activated/3, step/3, step/4, answer/3, forget/2]).
@@ -15,6 +27,7 @@
 -export([inner_call/3, inner_reply/2, deferred/1, has_deferred/1, is_blank/1, holds_posts/1]).
 -export([save_activation/1, writes_done/1, writes_needed/1, without_largest/2, fullness/1]).
 -export([view_rows/2, clear_rows/1, keep_written_rows/1, has_state/1, callers/2]).
+-export([check_invariants/1]).
 
 -type from() :: gen_server:from().
 -type time() :: supervisorring_requests:time().
@@ -31,15 +44,13 @@
 -define(ROWS, supervisorring_row_table).
 
 -record(call, {key :: key(),
-               keep :: time(),
-               must_save = false :: boolean(),
-               %% When its caller acknowledges the reply.
-               ack = at_once :: at_once | later | never,
-               has_inner_calls = false :: boolean(),
-               digest = none :: supervisorring_digests:digest(),
-               retries = [] :: [from()],
-               %% The count of changes before its handler ran.
-               since = queued :: queued | non_neg_integer()}).
+               keep :: time(), % Its caller may repeat it until then.
+               must_save = false :: boolean(), % Its reply needs a write even if it only reads.
+               ack = at_once :: at_once | later | never, % when its caller acknowledges the reply
+               has_inner_calls = false :: boolean(), % Its handler has called another server.
+               digest = none :: supervisorring_digests:digest(), % of a request with a key
+               retries = [] :: [from()], % They get the same result.
+               since = queued :: queued | non_neg_integer()}). % `changes' before its handler ran
 
 -record(reply, {to :: {pid(), Tag :: term()},
                 key :: key(),
@@ -50,43 +61,44 @@
 -record(job, {from :: from(),
               reply = done :: done | {postponed, Ms :: non_neg_integer()}}).
 
-%% What the store has of a server. docs/internals/formats.md has the format.
--record('$server', {format, version, state, horizon, entries}).
+-record(ledger,
+        {%% The calls
+         open = #{} :: #{from() => #call{}}, % admitted, and not answered yet
+         by_key = #{} :: #{supervisorring_requests:key() => from()}, % those of them with an id
+         swept_at = 0 :: time(), % when sweep/2 last closed the expired ones
+         requests :: supervisorring_requests:table(), % the entries: results for repeated calls
+         %% The replies that other servers keep for this one's handlers, until it releases them.
+         inner = supervisorring_inner_replies:new() :: supervisorring_inner_replies:receipts(),
 
--record(ledger, {requests :: supervisorring_requests:table(),
-                 snapshot = {1, []} :: snapshot(),
-                 is_stored = false :: boolean(),
-                 is_deleted = false :: boolean(),
-                 %% It is marked as deleted only because it has written without having a state.
-                 is_blank = false :: boolean(),
-                 inner = supervisorring_inner_replies:new() ::
-                     supervisorring_inner_replies:receipts(),
-                 writes_done = 0 :: non_neg_integer(),
-                 changes = 0 :: non_neg_integer(),
-                 %% A change by the activation causes no write before the first step.
-                 unsaved = nothing :: nothing | activation | change,
-                 open = #{} :: #{from() => #call{}},
-                 by_key = #{} :: #{supervisorring_requests:key() => from()},
-                 swept_at = 0 :: time(),
-                 rows = ?ROWS:load(0) :: ?ROWS:table(),
-                 messages :: ?TABLE:table(),
-                 %% The table as the running callback has changed it.
-                 staged = none :: none | {?TABLE:table()},
-                 %% What the activation has posted waits here while the server has no saved state.
-                 held = [] :: [{?TABLE:post(), time()}] | staged,
-                 job = none :: none | #job{},
-                 message_edits = #{} :: ?TABLE:edits(), % for the next write
-                 %% The last write that has been left to erase delivered messages.
-                 erasing_write = 0 :: non_neg_integer(),
-                 %% These replies wait for the next write and for the open one, the newest first.
-                 waiting = [] :: [#reply{}],
-                 writing = none :: none | [#reply{}]}).
+         %% The server after its last step, saved or not
+         snapshot = {1, []} :: snapshot(), % its encoded state
+         rows = ?ROWS:load(0) :: ?ROWS:table(), % the application's rows that the store may lack
+         messages :: ?TABLE:table(), % its timers, messages, receipts and dead letters
+         changes = 0 :: non_neg_integer(), % It grows with each change of these.
+         is_deleted = false :: boolean(), % Its record has no state, and remains for its entries.
+         is_blank = false :: boolean(), % It is marked so only because it has never had a state.
+
+         %% The running callback
+         staged = none :: none | {?TABLE:table()}, % `messages' with what it has posted
+         job = none :: none | #job{}, % It is the handler of a timer or message.
+         %% What the activation has posted waits here while the server has no saved state.
+         %% `staged' means that the running callback has taken it along.
+         held = [] :: [{?TABLE:post(), time()}] | staged,
+
+         %% The next write
+         %% `change' causes it. `activation' is a change that waits for the first step.
+         unsaved = nothing :: nothing | activation | change,
+         message_edits = #{} :: ?TABLE:edits(), % the rows of `messages' that it puts or erases
+         waiting = [] :: [#reply{}], % the replies that wait for it, the newest first
+
+         %% The open write and the earlier ones, which are numbered from 1
+         writing = none :: none | [#reply{}], % the replies that wait for the open one, if any
+         writes_done = 0 :: non_neg_integer(),
+         erasing_write = 0 :: non_neg_integer(), % the last that has to erase delivered messages
+         is_stored = false :: boolean()}). % The store has a record, or the open write makes it.
 -opaque ledger() :: #ledger{}.
 -export_type([ledger/0, result/0, snapshot/0, change/0, step/0, fullness/0]).
 
--define(FORMAT, 1).
-%% Release 0.6 refuses this format, so it never loads a server without its rows.
--define(FORMAT_WITH_ROWS, 2).
 -define(MAX_OPEN_CALLS, 10000).
 %% The store takes 1 MiB, and the fields before the state take less than 32 bytes.
 -define(MAX_RECORD_BYTES, (1024 * 1024 - 32)).
@@ -94,10 +106,6 @@
 -define(PLAIN_CALL_MS, 60000).
 %% A sweep goes through all open calls, so an overloaded server must not make one for each refusal.
 -define(SWEEP_MS, 1000).
-%% The key of an expired entry that marks the record of a server that has deleted itself.
--define(DELETED, '$deleted').
-%% The key of another one, which has the size of the server's rows.
--define(ROWS_MARK, '$rows').
 
 %% Returns the saved state and the ledger, from what the store has.
 -spec load([] | {binary(), [supervisorring_checkpoint:side_row()]}) ->
@@ -108,10 +116,10 @@ load([]) ->
 load({Bytes, Rows}) ->
     case binary_to_term(Bytes) of
         #'$server'{format = Format, version = Version, state = Saved, horizon = Horizon,
-                   entries = #{} = Inline} when Format =:= ?FORMAT; Format =:= ?FORMAT_WITH_ROWS ->
-            Entries = maps:without([?DELETED, ?ROWS_MARK], Inline),
+                   entries = #{} = Inline} when ?IS_KNOWN_FORMAT(Format) ->
+            Entries = maps:without([?DELETED_MARK, ?ROWS_MARK], Inline),
             Requests = supervisorring_requests:load(Horizon, Entries, Rows),
-            IsDeleted = is_map_key(?DELETED, Inline),
+            IsDeleted = is_map_key(?DELETED_MARK, Inline),
             {0, {ok, RowBytes}} = maps:get(?ROWS_MARK, Inline, {0, {ok, 0}}),
             {case IsDeleted of true -> initial; false -> {Version, Saved} end,
              #ledger{requests = Requests, is_stored = true, is_deleted = IsDeleted,
@@ -554,13 +562,13 @@ take_write(_Clock, #ledger{}) ->
 %% Returns the record's format and marks, which depend on whether it has rows.
 take_rows(#ledger{is_deleted = true, rows = Before}) ->
     {{Edits, _Bytes}, Rows} = ?ROWS:take_write(without_state, Before),
-    {?FORMAT, #{?DELETED => {0, {ok, []}}}, Edits, Rows};
+    {?PLAIN_FORMAT, #{?DELETED_MARK => {0, {ok, []}}}, Edits, Rows};
 take_rows(#ledger{rows = Before}) ->
     case ?ROWS:take_write(with_state, Before) of
         {{Edits, 0}, Rows} ->
-            {?FORMAT, #{}, Edits, Rows};
+            {?PLAIN_FORMAT, #{}, Edits, Rows};
         {{Edits, Bytes}, Rows} ->
-            {?FORMAT_WITH_ROWS, #{?ROWS_MARK => {0, {ok, Bytes}}}, Edits, Rows}
+            {?ROWS_FORMAT, #{?ROWS_MARK => {0, {ok, Bytes}}}, Edits, Rows}
     end.
 
 -spec without_largest(supervisorring_checkpoint:edits(), ledger()) ->
@@ -643,3 +651,17 @@ deletion(Now, #ledger{is_deleted = true, requests = Requests, messages = Message
     end;
 deletion(_Now, #ledger{}) ->
     none.
+
+%% Returns the numbers of the invariants that are broken.
+-spec check_invariants(ledger()) -> [1..5].
+check_invariants(#ledger{open = Open, unsaved = Unsaved, requests = Requests} = Ledger) ->
+    WithIds = [{Id, From, Call} || {From, #call{key = {id, Id}} = Call} <- maps:to_list(Open)],
+    Deferred = [Id || {Id, _, #call{since = Since}} <- WithIds, Since =/= queued],
+    Puts = [Put || Put <- maps:values(Ledger#ledger.message_edits), Put =/= erase],
+
+    Holds = [Ledger#ledger.waiting =:= [] orelse Unsaved =:= change,
+             Ledger#ledger.by_key =:= maps:from_list([{Id, From} || {Id, From, _} <- WithIds]),
+             lists:all(fun(Id) -> supervisorring_requests:has(Id, Requests) end, Deferred),
+             Puts =:= [] orelse Unsaved =/= nothing,
+             Ledger#ledger.held =/= staged orelse Ledger#ledger.staged =/= none],
+    [Number || {Number, false} <- lists:enumerate(Holds)].

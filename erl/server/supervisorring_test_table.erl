@@ -5,6 +5,8 @@
 %% as {{row, Name}, Due, Bytes}. Those that are read on demand have `lazy' in place of `row'.
 -module(supervisorring_test_table).
 
+-include("../supervisorring.hrl").
+
 -export([restore/2, read_rows/2, commit/3, read/1, side_rows/1, rows/2, clear/1]).
 
 -type stored() :: [] | {Record :: binary(), [supervisorring_checkpoint:side_row()]}.
@@ -18,7 +20,7 @@ restore(Table, Module) ->
         %% The test has given the server a state to start from.
         {[], [{_, Saved}]} ->
             Version = supervisorring_saved_state:version(Module),
-            {term_to_binary({'$server', 1, Version, Saved, 0, #{}}), []};
+            {term_to_binary(#'$server'{version = Version, state = Saved}), []};
         {Stored, _} ->
             Stored
     end.

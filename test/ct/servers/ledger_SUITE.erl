@@ -1,5 +1,5 @@
-%% The invariants of cnode/worker/server/server_ledger.h in a ledger alone. The case plays the
-%% server, its callers and the store, so it decides when a write ends.
+%% A ledger alone. The case plays the server, its callers and the store, so it decides when a write
+%% ends. The helpers check the invariants of each ledger that passes through them.
 -module(ledger_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 
@@ -118,7 +118,9 @@ only_a_refusal_of_the_store_fails_the_callers(_Config) ->
     ?assertEqual([{a, {failed, {not_saved, <<"full">>}}}], replies()).
 
 an_overloaded_ledger_refuses_at_once(_Config) ->
-    Admit = fun(Name, Ledger) -> {new, Next} = admit(Name, request(make_ref()), Ledger), Next end,
+    Admit = fun(Name, Ledger) ->
+        element(2, {new, _} = ?LEDGER:admit(from(Name), request(make_ref()), ?NOW, Ledger))
+    end,
     Full = lists:foldl(Admit, serve(a, request(make_ref()), 1, new()), lists:seq(1, 10000)),
     ?assertMatch({refusal, _}, admit(b, request(make_ref()), Full)),
     ?assertEqual([{b, {failed, overloaded}}], replies()).
@@ -176,19 +178,21 @@ successor(Stored) ->
     {_Start, Ledger} = ?LEDGER:load(Stored),
     ?LEDGER:activated(unchanged, snapshot(0), Ledger).
 
-admit(Caller, Request, Ledger) -> ?LEDGER:admit(from(Caller), Request, ?NOW, Ledger).
+checked(Ledger) -> ?assertEqual([], ?LEDGER:check_invariants(Ledger)), Ledger.
+
+admit(Caller, Request, Ledger) -> ?LEDGER:admit(from(Caller), Request, ?NOW, checked(Ledger)).
 
 %% The handler replies with the state that it returns.
 serve(Caller, Request, State, Ledger) ->
     {new, Open} = admit(Caller, Request, Ledger),
-    ?LEDGER:step(from(Caller), snapshot(State), State, Open).
+    ?LEDGER:step(from(Caller), snapshot(State), State, checked(Open)).
 
 snapshot(unchanged) -> unchanged;
 snapshot(State) -> supervisorring_saved_state:snapshot(1, State).
 
 post(Post, Ledger) ->
     {ok, Staged} = ?LEDGER:post(Post, ?NOW, Ledger),
-    Staged.
+    checked(Staged).
 
 tell() -> {tell, {sup, id}, term_to_binary(message), #{}}.
 
@@ -213,14 +217,14 @@ replies() ->
 
 %% Returns the record with the rows that this write puts.
 take_write(Ledger) ->
-    case ?LEDGER:take_write(fun clock/0, Ledger) of
+    case ?LEDGER:take_write(fun clock/0, checked(Ledger)) of
         {Record, {_Erase, Put}, Writing} -> {{iolist_to_binary(Record), Put}, Writing};
         none -> none
     end.
 
 written(Writing) ->
-    {ok, Ledger} = ?LEDGER:written(ok, Writing),
-    Ledger.
+    {ok, Ledger} = ?LEDGER:written(ok, checked(Writing)),
+    checked(Ledger).
 
 save(Ledger) ->
     {Stored, Writing} = take_write(Ledger),

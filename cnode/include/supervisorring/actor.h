@@ -84,6 +84,7 @@
 #include "supervisorring/actor_base.h"
 #include "supervisorring/awaitables.h"
 #include "supervisorring/described.h"
+#include "supervisorring/direct_codec.h"
 #include "supervisorring/handlers.h"
 #include "supervisorring/saved_term.h"
 #include "supervisorring/stored_form.h"
@@ -128,6 +129,17 @@ Result<std::tuple<P...>> decode_arguments(std::span<const Term> given,
   if (!arguments) return Error{"argument " + std::to_string(failed + 1) + ": " + mismatch.text()};
   return *std::move(arguments);
 }
+
+// Decoding a Stream opens it, which must not happen twice.
+template <class... P>
+constexpr bool reads_bytes(std::type_identity<std::tuple<P...>>) {
+  return (may_be_large<P>() || ...) && !(std::is_base_of_v<StreamBase, P> || ...);
+}
+template <class Method>
+concept ReadsBytes = reads_bytes(std::type_identity<typename Signature<Method>::Arguments>());
+
+// It is `bytes` for a caller that decodes the reply itself.
+enum class ReplyAs : bool { term, bytes };
 
 }  // namespace detail
 
@@ -296,9 +308,7 @@ class Actor : public ActorBase {
     std::optional<Outcome> outcome;
     for_each_handler([&](auto handler) {
       if (outcome || wanted != handler.name) return;
-      using Handler = detail::Signature<std::remove_const_t<decltype(handler.pointer)>>;
-      note_handler(Handler::kIsConst && only_has_handlers(),
-                   detail::kIsTask<typename Handler::Returns>);
+      begin_handler(handler.pointer);
       outcome.emplace(invoke(handler.pointer, arguments, from));
     });
     if (!outcome) return unknown(message);
@@ -306,13 +316,55 @@ class Actor : public ActorBase {
     return *std::move(outcome);
   }
 
+  std::optional<CallReaction> call_from_bytes(std::string_view request, const Term& bytes,
+                                              const From& from) override {
+    if (!detail::KeepsHandleCall<Self, Actor> || !is_self()) return std::nullopt;
+    check_hooks();
+
+    const std::string_view wanted = detail::handler_for<Self>(request);
+    std::optional<CallReaction> result;
+    for_each_handler([&](auto handler) {
+      using Method = std::remove_const_t<decltype(handler.pointer)>;
+      if constexpr (detail::ReadsBytes<Method>) {
+        if (result || wanted != handler.name) return;
+        auto arguments =
+            detail::ValueReader(bytes).read_whole<typename detail::Signature<Method>::Arguments>(
+                []<class T>(std::type_identity<T>) { return detail::omitted<T>(); });
+        if (!arguments) return;
+        begin_handler(handler.pointer);
+        result = run_method(handler.pointer, *arguments, &from, detail::ReplyAs::bytes);
+      }
+    });
+    return result;
+  }
+
+  std::optional<std::int64_t> state_to_bytes(
+      [[maybe_unused]] detail::TermWriter& out,
+      [[maybe_unused]] detail::WithVersion version) const override {
+    if constexpr (detail::DirectFields<State, detail::AsState> && detail::may_be_large<State>()) {
+      if (!detail::KeepsSaveState<Self, Actor> || !is_self() || !stored_.keeps_nothing())
+        return std::nullopt;
+      detail::ValueWriter<detail::Purpose::state>(out).write_whole(state, version);
+      return std::int64_t{Codec<State>::kVersion};
+    } else {
+      return std::nullopt;
+    }
+  }
+
   // A class that is derived from Self may override a callback too.
-  bool only_has_handlers() const {
+  bool is_self() const {
 #ifdef __cpp_rtti
-    return detail::OnlyHasHandlers<Self, Actor> && typeid(*this) == typeid(Self);
+    return typeid(*this) == typeid(Self);
 #else
-    return detail::OnlyHasHandlers<Self, Actor> && std::is_final_v<Self>;
+    return std::is_final_v<Self>;
 #endif
+  }
+
+  template <class Method>
+  void begin_handler(Method) const {
+    using Handler = detail::Signature<Method>;
+    note_handler(Handler::kIsConst && detail::OnlyHasHandlers<Self, Actor> && is_self(),
+                 detail::kIsTask<typename Handler::Returns>);
   }
 
   static Error unknown(const Term& message) {
@@ -327,22 +379,40 @@ class Actor : public ActorBase {
 
   template <class Method>
   Outcome invoke(Method method, std::span<const Term> terms, const From* from) {
-    using Returns = typename detail::Signature<Method>::Returns;
     using Arguments = typename detail::Signature<Method>::Arguments;
     static_assert(detail::Signature<Method>::kTakesRvalues,
                   "a handler cannot change its caller's argument: take it by value or by const "
                   "reference, and return the result");
     Result<Arguments> arguments = detail::decode_arguments(terms, std::type_identity<Arguments>());
     if (!arguments) return Error{arguments.error()};
+    return run_method(method, *arguments, from, detail::ReplyAs::term);
+  }
+
+  template <class Method, class Arguments>
+  CallReaction run_method(Method method, Arguments& arguments, const From* from,
+                          [[maybe_unused]] detail::ReplyAs form) {
+    using Returns = typename detail::Signature<Method>::Returns;
     if constexpr (detail::kIsTask<Returns>) {
-      run(complete(method, std::move(*arguments), from ? std::optional(*from) : std::nullopt));
-      return CallReaction(noreply());
+      run(complete(method, std::move(arguments), from ? std::optional(*from) : std::nullopt, form));
+      return noreply();
     } else if constexpr (std::is_void_v<Returns>) {
-      call_method(method, *arguments);
+      call_method(method, arguments);
       return reaction(atom("ok"), from);
     } else {
-      return reaction(as_term(call_method(method, *arguments)), from);
+      return reaction(reply_term<Method>(call_method(method, arguments), form), from);
     }
+  }
+
+  template <class Method, class Value>
+  static Term reply_term(const Value& value, [[maybe_unused]] detail::ReplyAs form) {
+    if constexpr (detail::ReadsBytes<Method> && detail::may_be_large<Value>()) {
+      if (form == detail::ReplyAs::bytes) {
+        detail::TermWriter out;
+        detail::ValueWriter<detail::Purpose::reply>(out).write_whole(value);
+        if (std::optional<Term> encoded = encoded_reply(out)) return *std::move(encoded);
+      }
+    }
+    return as_term(value);
   }
 
   template <class Method, class Arguments>
@@ -363,12 +433,13 @@ class Actor : public ActorBase {
 
   // The arguments live here, so a coroutine may take them by reference.
   template <class Method, class Arguments>
-  Task<> complete(Method method, Arguments arguments, std::optional<From> from) {
+  Task<> complete(Method method, Arguments arguments, std::optional<From> from,
+                  [[maybe_unused]] detail::ReplyAs form) {
     using Value = typename detail::Signature<Method>::Returns::Value;
     Term value = atom("ok");
     try {
       if constexpr (std::is_void_v<Value>) co_await call_method(method, arguments);
-      else value = as_term(co_await call_method(method, arguments));
+      else value = reply_term<Method>(co_await call_method(method, arguments), form);
     } catch (const StreamCancelled&) { value = tuple(atom("error"), atom("cancelled")); }
     if (std::exchange(wants_checkpoint_, false)) reply_after_checkpoint(from, std::move(value));
     else if (from) reply(*from, std::move(value));

@@ -19,6 +19,9 @@
 namespace supervisorring {
 
 namespace detail {
+class TermWriter;
+enum class WithVersion : bool { no, yes };
+
 // No handler takes the current message. Throws GenServer::Exit if it is a saved one (durable.h),
 // which must not be dropped.
 void fail_if_durable(std::string_view why);
@@ -72,6 +75,17 @@ class ActorBase : public GenServer {
   void after_delay(detail::AnyDuration delay, Continuation then);
   void after_checkpoint(Continuation then);
 
+  // For the program. Each does without a Term (direct_codec.h), or returns nullopt. The program
+  // then calls handle_call() or save_state(). The second returns the version of the state.
+  virtual std::optional<CallReaction> call_from_bytes(std::string_view /*request*/,
+                                                      const Term& /*arguments*/, const From&) {
+    return std::nullopt;
+  }
+  virtual std::optional<std::int64_t> state_to_bytes(detail::TermWriter&,
+                                                     detail::WithVersion) const {
+    return std::nullopt;
+  }
+
  protected:
   // Runs a handler that is a coroutine. An exception that leaves it counts as in any other handler.
   void run(Task<> handler);
@@ -79,6 +93,8 @@ class ActorBase : public GenServer {
   void reply_after_checkpoint(const std::optional<From>& from, Term value);
   // Precedes each handler. A server on demand does not encode its state after one that only reads.
   static void note_handler(bool only_reads, bool is_coroutine);
+  // Returns the reply for a caller that decodes it, or nullopt if it needs a Term after all.
+  static std::optional<Term> encoded_reply(detail::TermWriter& written);
   // These log nothing for an object that a test uses outside a worker.
   void warn_of_hook(std::string text);
   void note_missing_setup();

@@ -96,8 +96,9 @@ struct Codec;
 
 namespace detail {
 
-// saved_term.h looks inside a type whose Codec has this as its `Builtin`. It names the type, so
-// that a user's codec that derives from one of ours is still taken for the user's.
+// saved_term.h and direct_codec.h look inside a type whose Codec has this as its `Builtin`. It
+// names the type, so that a user's codec that derives from one of ours is still taken for the
+// user's.
 enum class Shape : std::uint8_t {
   optional,
   variant,
@@ -108,7 +109,8 @@ enum class Shape : std::uint8_t {
   set,
   fields,
   time,
-  real
+  real,
+  integer
 };
 template <class T, Shape>
 struct BuiltinCodec;
@@ -296,6 +298,8 @@ struct Codec<bool> {
 
 template <std::integral T>
 struct Codec<T> {
+  using Builtin = detail::BuiltinCodec<T, detail::Shape::integer>;
+
   static Term encode(T value) {
     if constexpr (std::is_signed_v<T>) return integer(value);
     else return Term::unsigned_integer(value);

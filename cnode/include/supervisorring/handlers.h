@@ -163,12 +163,15 @@ const void* overrider(const GenServer& object, Function GenServer::*callback) {
   return vtable[offset / sizeof(void*)];
 }
 
+template <class Class, class Base>
+concept KeepsHandleCall = std::same_as<decltype(&Class::handle_call), decltype(&Base::handle_call)>;
+template <class Class, class Base>
+concept KeepsSaveState = std::same_as<decltype(&Class::save_state), decltype(&Base::save_state)>;
+
 // No code of the class runs around its handlers, and it saves only its `state`.
 template <class Class, class Base>
-concept OnlyHasHandlers =
-    std::same_as<decltype(&Class::handle_call), decltype(&Base::handle_call)> &&
+concept OnlyHasHandlers = KeepsHandleCall<Class, Base> && KeepsSaveState<Class, Base> &&
     std::same_as<decltype(&Class::handle_cast), decltype(&Base::handle_cast)> &&
-    std::same_as<decltype(&Class::handle_info), decltype(&Base::handle_info)> &&
-    std::same_as<decltype(&Class::save_state), decltype(&Base::save_state)>;
+    std::same_as<decltype(&Class::handle_info), decltype(&Base::handle_info)>;
 
 }  // namespace supervisorring::detail

@@ -40,6 +40,8 @@ class StoredForm {
                                    const Term& encoded);
   // Returns the term to save, given the encoding of the state as it is now.
   Term restore(Term current) const;
+  // Tells whether restore() returns its argument.
+  bool keeps_nothing() const { return !loaded_; }
 
  private:
   struct Loaded {

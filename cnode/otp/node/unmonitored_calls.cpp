@@ -27,12 +27,13 @@ Term accept_unmonitored_call(Kernel& kernel, const Term& node, const Term& to, T
 }
 
 void offer_unmonitored_calls(Kernel& kernel, const Term& node, const Term& question) {
-  if (!question.is_tagged("ask", 3) || !question[1].is_pid()) return;
+  const bool is_about_encoding = question.is_tagged("ask_encoded", 3);
+  if (!(is_about_encoding || question.is_tagged("ask", 3)) || !question[1].is_pid()) return;
 
   const Term& asker = question[1];
   const Term& tag = question[2];
-  kernel.connections.send(node, Connect::no, {},
-                          Send{asker, tuple(atom("takes_unmonitored_calls"), tag)});
+  const Term answer = atom(is_about_encoding ? "takes_encoded_calls" : "takes_unmonitored_calls");
+  kernel.connections.send(node, Connect::no, {}, Send{asker, tuple(answer, tag)});
 }
 
 }  // namespace supervisorring

@@ -25,7 +25,8 @@ inline constexpr std::string_view kUnmonitoredCallsName = "supervisorring_unmoni
 // otherwise the message itself. Fails the call if that process is gone.
 Term accept_unmonitored_call(Kernel&, const Term& node, const Term& to, Term&& message);
 
-// Answers the question from `node` whether this node takes such calls.
+// Answers the question from `node` whether this node takes such calls, or encoded ones
+// (worker/child/encoded_call.h).
 void offer_unmonitored_calls(Kernel&, const Term& node, const Term& question);
 
 }  // namespace supervisorring

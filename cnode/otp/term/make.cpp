@@ -196,9 +196,8 @@ Term Term::map(std::vector<Pair> pairs) {
     if (&pairs[kept] != &pair) pairs[kept] = std::move(pair);
     ++kept;
   }
-  return map_as_received(std::vector<Pair>(
-      std::make_move_iterator(pairs.begin()),
-      std::make_move_iterator(pairs.begin() + static_cast<std::ptrdiff_t>(kept))));
+  pairs.resize(kept);
+  return map_as_received(std::move(pairs));
 }
 
 Term Term::map_as_received(std::vector<Pair> pairs) {

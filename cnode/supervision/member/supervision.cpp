@@ -80,7 +80,7 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
   });
   native.set_checkpoint(
       [this](ProcessContext& context, const Term& sup, const Term& state, StoreAnswer then) {
-        commit_for_caller(context, *state_, sup, {store::Value::of(external_form(state))},
+        commit_for_caller(context, *state_, sup, {store::Value::of(Bytes(state.bytes()))},
                           std::move(then));
       });
   native.set_commit([this](ProcessContext& context, const Term& sup, const ServerWrite& write,

@@ -2,7 +2,6 @@
 
 #include "otp/supervisor/lost_child.h"
 #include "supervision/port/worker_processes.h"
-#include "supervisorring/external_format.h"
 #include "worker/child/native_child.h"
 #include "worker/remote/worker_messages.h"
 
@@ -88,9 +87,7 @@ void ChildStub::ask_store(ProcessContext& context, const Term& number, const Ter
     if (write) store.commit(context, supervisor, *write, committed);
     else answered(context, StoreResult::permanent("the server's record is malformed"));
   } else if (request.is_tagged("checkpoint", 2)) {
-    const Result<Term> state = decode_whole(request[1].bytes());
-    if (state) store.checkpoint(context, supervisor, *state, answered);
-    else answered(context, StoreResult::permanent(state.error()));
+    store.checkpoint(context, supervisor, request[1], answered);
   } else if (request.is_tagged("read_rows", 2)) {
     store.read_rows(context, supervisor, request[1], answered);
   } else {

@@ -86,7 +86,7 @@ struct ClaimEpoch {
 };
 // The replies leave when the state is saved.
 struct Checkpoint {
-  Term state;
+  Term state;  // a binary in the external format
   std::vector<Reply> replies;
   RequestId request = RequestId::none;
 };

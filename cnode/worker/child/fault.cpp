@@ -4,6 +4,7 @@
 
 #include "otp/supervisor/lost_child.h"
 #include "worker/child/child_strand.h"
+#include "worker/child/encoded_call.h"
 #include "worker/server/call_format.h"
 
 namespace supervisorring {
@@ -74,6 +75,7 @@ std::optional<std::string> handler_of(const ChildStrand& strand) {
   Term message = strand.server() != nullptr ? strand.server()->message() : request;
   if (message.is_tagged("$gen_call", 3) || message.is_tagged("$gen_cast", 2))
     message = Term(message[message.size() - 1]);
+  if (encoded_call::is_one(message)) message = Term(message[1]);
 
   const Term& tag = message.is_tuple() && message.size() > 0 ? message[0] : message;
   return tag.is_atom() ? std::optional(to_text(tag, 100)) : std::nullopt;

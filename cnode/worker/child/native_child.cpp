@@ -8,6 +8,7 @@
 #include "otp/node/system_message.h"
 #include "otp/term/extent.h"
 #include "otp/util/overloaded.h"
+#include "worker/child/encoded_call.h"
 #include "worker/child/name_stand_in.h"
 #include "worker/child/open_stream.h"
 #include "worker/server/request_meta.h"
@@ -217,6 +218,9 @@ void NativeChild::refuse(ProcessContext& context, const Term& message) {
 
 void NativeChild::forward(ProcessContext& context, const Term& message) {
   if (!is_call(message)) return context.send(rare().new_pid, request_meta::bare_message(message));
+  const std::optional<Term> request = encoded_call::plain_request(message[2]);
+  if (!request) return context.reply(message[1], encoded_call::refusal());
+
   ++rare().open_forwards;
   const auto answer = [this, from = message[1]](ProcessContext& own, const CallResult& result) {
     own.answer(from, result);
@@ -234,8 +238,7 @@ void NativeChild::forward(ProcessContext& context, const Term& message) {
              });
   };
   const bool is_repeatable = server() != nullptr && !ServerCall::from(message[2]).is_plain();
-  context.call(rare_->new_pid, message[2], {is_repeatable ? kDeferredGrace : kForwardLimit},
-               called);
+  context.call(rare_->new_pid, *request, {is_repeatable ? kDeferredGrace : kForwardLimit}, called);
 }
 
 void NativeChild::handle_down(ProcessContext& context, const Term& message) {

@@ -96,6 +96,7 @@ void NativeRuntime::set_clock(std::function<Time()> clock) {
   impl_->home->clock = std::move(clock);
 }
 
+// The state is a binary in the external format.
 void NativeRuntime::set_checkpoint(Checkpoint checkpoint) {
   impl_->checkpoint = std::move(checkpoint);
 }

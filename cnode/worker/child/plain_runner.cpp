@@ -6,8 +6,12 @@
 #include <vector>
 
 #include "otp/term/extent.h"
+#include "supervisorring/actor_base.h"
+#include "supervisorring/codec.h"
 #include "supervisorring/stored_form.h"
+#include "supervisorring/term_cursors.h"
 #include "worker/child/child_strand.h"
+#include "worker/child/encoded_call.h"
 
 namespace supervisorring {
 namespace {
@@ -43,6 +47,21 @@ void note_deferred(ChildStrand& strand, const Term& from, std::size_t first_acti
   strand.act(action::Defer{from, std::ranges::any_of(actions, passes_on)});
 }
 
+Bytes encoded_state(const ChildStrand& strand) {
+  if (const ActorBase* const actor = strand.actor()) {
+    detail::TermWriter out;
+    if (actor->state_to_bytes(out, detail::WithVersion::yes)) {
+      if (std::optional<Bytes> bytes = out.take()) return *std::move(bytes);
+    }
+  }
+
+  const std::optional<Term> state = strand.object()->save_state();
+  if (!state) throw std::logic_error("a checkpoint needs save_state()");
+  if (const auto cause = too_deep_to_share(measure(*state)))
+    throw GenServer::Exit{unsupported_term(*cause)};
+  return external_form(*state);
+}
+
 }  // namespace
 
 PlainRunner& PlainRunner::shared() {
@@ -58,7 +77,9 @@ void PlainRunner::activate(const std::optional<Term>& state) {
 void PlainRunner::serve(const GenServer::From& from, const Term& request, WallMs /*deadline*/) {
   ChildStrand& strand = ChildStrand::running();
   const std::size_t first_action = strand.turn_actions().size();
-  GenServer::CallReaction reaction = strand.object()->handle_call(request, from);
+  auto handled = encoded_call::handle(*strand.object(), request, from);
+  if (!handled) return strand.act(action::Reply{from.term, encoded_call::refusal()});
+  GenServer::CallReaction& reaction = *handled;
 
   if (auto* const reply = std::get_if<GenServer::Reply>(&reaction)) {
     action::Reply answer{from.term, std::move(reply->value)};
@@ -94,12 +115,8 @@ void PlainRunner::save_now(RequestId request) {
   auto replies =
       std::exchange(strand.wanted_checkpoint(), {}).value_or(std::vector<action::Reply>());
 
-  std::optional<Term> state = strand.object()->save_state();
-  if (!state) throw std::logic_error("a checkpoint needs save_state()");
-  if (const auto cause = too_deep_to_share(measure(*state)))
-    throw GenServer::Exit{unsupported_term(*cause)};
-
-  strand.act(action::Checkpoint{std::move(*state), std::move(replies), request});
+  const Term state = Binary::adopt(encoded_state(strand)).term();
+  strand.act(action::Checkpoint{state, std::move(replies), request});
 }
 
 ChildAction PlainRunner::freeze(PauseStep step) {

@@ -1,7 +1,6 @@
 #include "worker/remote/worker_host.h"
 
 #include "otp/node/ring_time.h"
-#include "supervisorring/external_format.h"
 #include "worker/child/native_child.h"
 #include "worker/remote/worker_messages.h"
 
@@ -56,8 +55,7 @@ void WorkerHost::connect_runtime() {
 
   runtime_.set_checkpoint(
       [this](ProcessContext& child, const Term&, const Term& state, StoreAnswer then) {
-        ask_store(child, tuple(atom("checkpoint"), binary(external_form(state))),
-                  whatever_role(std::move(then)));
+        ask_store(child, tuple(atom("checkpoint"), state), whatever_role(std::move(then)));
       });
   runtime_.set_commit([this](ProcessContext& child, const Term&, const ServerWrite& write,
                              NativeRuntime::Committed then) {

@@ -10,6 +10,7 @@
 #include "supervisorring/actor_base.h"
 #include "supervisorring/external_format.h"
 #include "supervisorring/stored_form.h"
+#include "supervisorring/term_cursors.h"
 #include "worker/child/child_strand.h"
 #include "worker/rows/row_format.h"
 #include "worker/server/server_hints.h"
@@ -52,9 +53,23 @@ VersionedState version_and_state(const Term& state) {
   return {*version, with_version(state, std::nullopt)};
 }
 
-Snapshot snapshot_of(const Term& saved) {
-  const auto [version, state] = version_and_state(saved);
+Snapshot snapshot_of(const TermOrSnapshot& saved) {
+  if (const auto* const snapshot = std::get_if<Snapshot>(&saved)) return *snapshot;
+  const auto [version, state] = version_and_state(std::get<Term>(saved));
   return Snapshot::of(version, state);
+}
+
+Term saved_state_of(const TermOrSnapshot& saved) {
+  const auto* const snapshot = std::get_if<Snapshot>(&saved);
+  if (snapshot == nullptr) return std::get<Term>(saved);
+  return with_version(decode_body(snapshot->bytes.bytes()).value().term, snapshot->version);
+}
+
+bool is_same_state(const TermOrSnapshot& a, const TermOrSnapshot& b) {
+  if (std::holds_alternative<Term>(a) && std::holds_alternative<Term>(b))
+    return detail::is_identical(std::get<Term>(a), std::get<Term>(b));
+  const Snapshot first = snapshot_of(a), second = snapshot_of(b);
+  return first.version == second.version && first.bytes == second.bytes;
 }
 
 ServerRecord record_to_load(const Term& term) {
@@ -67,6 +82,11 @@ ServerRecord record_to_load(const Term& term) {
 void refuse_if_too_deep(const Term& saved) {
   if (const auto cause = too_deep_to_share(measure(saved)))
     throw GenServer::Exit{unsupported_term(*cause)};
+}
+
+void warn_of_pids(ChildStrand& strand, const Term& state, BytesView encoded) {
+  if (const auto hint = server::transient_state_hint(strand.worker().module, state, encoded))
+    strand.log(LogLevel::warning, *hint);
 }
 
 // A module whose servers have only rows or timers saves such a state.
@@ -113,6 +133,21 @@ Term ServerLayer::current_state(GenServer& worker) {
   return *std::move(state);
 }
 
+TermOrSnapshot ServerLayer::state_after_handler(GenServer& worker) {
+  const ActorBase* const actor = strand_.actor();
+  if (actor == nullptr) return current_state(worker);
+
+  const auto* const last = std::get_if<Snapshot>(&state_);
+  detail::TermWriter out(last != nullptr ? last->size() + last->size() / 16 : 0);
+  const std::optional<std::int64_t> version = actor->state_to_bytes(out, detail::WithVersion::no);
+  std::optional<Bytes> written = version ? out.take() : std::nullopt;
+  if (!written) return current_state(worker);
+
+  const auto bytes = std::make_shared<const Bytes>(*std::move(written));
+  if (const Term parts = out.other_terms(); !parts.is_nil()) warn_of_pids(strand_, parts, *bytes);
+  return Snapshot{integer(*version), Term::binary_view(BytesView(*bytes).substr(1), bytes)};
+}
+
 void ServerLayer::activate(GenServer& worker, const std::optional<Term>& record,
                            const InitialRows& initial_rows) {
   phase_ = Phase::loading;
@@ -156,7 +191,8 @@ void ServerLayer::reactivate(GenServer& worker, const InitialRows& initial_rows)
   phase_ = Phase::loading;
   if (job_.deletes) unclaimed_ = atom("nil");
   // A change by activate() that was never saved is made again, together with its posts.
-  else if (stored_ == Stored::state || !activation_has_changed_) worker.load_state(state_);
+  else if (stored_ == Stored::state || !activation_has_changed_)
+    worker.load_state(saved_state_of(state_));
   run_activate(worker, initial_rows);
 }
 
@@ -174,7 +210,7 @@ void ServerLayer::run_activate(GenServer& worker, const InitialRows& initial_row
 }
 
 void ServerLayer::finish_setup(GenServer& worker) {
-  report_activation(std::exchange(state_, current_state(worker)));
+  report_activation(saved_state_of(std::exchange(state_, current_state(worker))));
 }
 
 void ServerLayer::report_activation(const Term& loaded) {
@@ -183,9 +219,7 @@ void ServerLayer::report_activation(const Term& loaded) {
   activation_awaits_step_ = staged_rows_ != nullptr;
   if (activation_awaits_step_) state_ = loaded;
 
-  const auto how = job_.deletes                           ? deleted
-                   : detail::is_identical(state_, loaded) ? unchanged
-                                                          : changed;
+  const auto how = job_.deletes ? deleted : is_same_state(state_, loaded) ? unchanged : changed;
   // The request that has deleted the server is saved together with the new object's state.
   if (job_.deletes)
     report_.emplace_back(server_report::Step{job_.from, std::nullopt, job_.inner_calls_kept_until});
@@ -210,7 +244,7 @@ Term ServerLayer::state_in(const Term& record) {
 }
 
 server_report::Contents ServerLayer::last_good() const {
-  const auto [version, state] = version_and_state(state_);
+  const auto [version, state] = version_and_state(saved_state_of(state_));
   return {version, state, messages_ ? messages_->side_rows() : std::vector<store::SideRow>()};
 }
 
@@ -325,7 +359,8 @@ std::optional<ServerLayer::DueMessage> ServerLayer::serve_dispatcher(const Term&
 // ---- the application's rows ------------------------------------------------------------------
 
 Term ServerLayer::version() const {
-  const Term* const version = version_in(state_);
+  if (const auto* const snapshot = std::get_if<Snapshot>(&state_)) return snapshot->version;
+  const Term* const version = version_in(std::get<Term>(state_));
   return version != nullptr ? *version : integer(1);
 }
 
@@ -367,6 +402,11 @@ bool ServerLayer::begin_call(const Term& from, const ServerCall& call, WallMs de
   return true;
 }
 
+void ServerLayer::answer_unhandled(const Term& value) {
+  report_.emplace_back(server_report::Answered{job_.from, ok_answer(value)});
+  job_.has_no_handler = true;
+}
+
 void ServerLayer::begin_cast() {
   job_.began = strand_.home().now();
   report_.emplace_back(server_report::CastBegun{});
@@ -388,28 +428,39 @@ Term ServerLayer::inner_call(const Term& target, Duration timeout, bool blocks) 
   return tuple(key, to_term(derives ? job_.keep : WallMs{}), Term::list(std::move(blocked)));
 }
 
+// Returns what has to be saved, if anything.
+std::optional<Snapshot> ServerLayer::take_state(TermOrSnapshot state, bool must_save) {
+  const Term* const term = std::get_if<Term>(&state);
+  if (!must_save && is_same_state(state, state_)) {
+    // The next comparison would have to encode the Term of the activation again.
+    if (term == nullptr && std::holds_alternative<Term>(state_)) state_ = std::move(state);
+    return std::nullopt;
+  }
+
+  Snapshot snapshot = snapshot_of(state);
+  if (const std::size_t size = snapshot.size(); size > server::kMaxStateBytes)
+    throw GenServer::Exit{tuple(atom("not_saved"), binary("the state has " + std::to_string(size) +
+                                                          " bytes, and the limit is 1 MiB"))};
+  if (term != nullptr) {
+    // Each level takes at least a byte, so a small state need not be measured.
+    if (snapshot.size() > kMaxSharedDepth) refuse_if_too_deep(*term);
+    warn_of_pids(strand_, *term, snapshot.bytes.bytes());
+  }
+  state_ = std::move(state);
+  return snapshot;
+}
+
 void ServerLayer::step(GenServer& worker) {
   has_stepped_ = true;
   // With a fresh snapshot, the record's version is never below that of a row.
   if (staged_rows_) force_save();
   const bool only_read = job_.reads && !job_.may_change && !job_.must_save;
-  Term state = only_read ? state_ : current_state(worker);
+  std::optional<TermOrSnapshot> state;
+  if (!only_read) state = state_after_handler(worker);
   for (const auto& [from, reply] : job_.replies) refuse_if_too_deep(reply);
   const std::size_t row_bytes = staged_rows_ ? staged_rows_->total_after(own_row_bytes_) : 0;
   std::optional<Snapshot> snapshot;
-  if (std::exchange(job_.must_save, false) || !detail::is_identical(state, state_)) {
-    snapshot = snapshot_of(state);
-    if (const std::size_t size = snapshot->size(); size > server::kMaxStateBytes)
-      throw GenServer::Exit{tuple(
-          atom("not_saved"),
-          binary("the state has " + std::to_string(size) + " bytes, and the limit is 1 MiB"))};
-    // Each level takes at least a byte, so a small state need not be measured.
-    if (snapshot->size() > kMaxSharedDepth) refuse_if_too_deep(state);
-    if (const auto hint =
-            server::transient_state_hint(strand_.worker().module, state, snapshot->bytes.bytes()))
-      strand_.log(LogLevel::warning, *hint);
-    state_ = std::move(state);
-  }
+  if (state) snapshot = take_state(*std::move(state), std::exchange(job_.must_save, false));
   report_.emplace_back(server_report::Step{job_.from, snapshot, job_.inner_calls_kept_until});
   if (staged_rows_) report_own_rows(row_bytes);
   activation_awaits_step_ = false;

@@ -14,6 +14,7 @@
 #include <optional>
 #include <unordered_map>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "supervisorring/gen_server.h"
@@ -40,6 +41,9 @@ struct AfterSave {
 // The values that init() has put, by the names of their rows. As the state that init() leaves, they
 // count only if the server has no saved one.
 using InitialRows = std::map<Bytes, Term>;
+
+// A state as save_state() gives it, or as an Actor has written it straight to bytes.
+using TermOrSnapshot = std::variant<Term, Snapshot>;
 
 class ServerLayer {
  public:
@@ -86,6 +90,8 @@ class ServerLayer {
   // The handler runs for a saved timer or message.
   bool is_delivery() const { return job_.is_delivery; }
   void reply(const Term& from, Term value) { job_.replies.emplace_back(from, std::move(value)); }
+  // No handler has run for the call, so the ledger does not remember this reply.
+  void answer_unhandled(const Term& value);
   void force_save() { job_.must_save = true; }
   void delete_itself() { job_.deletes = true; }
   void stop(Term reason) { stop_reason_ = std::move(reason); }
@@ -177,6 +183,8 @@ class ServerLayer {
   };
 
   Term current_state(GenServer&);
+  TermOrSnapshot state_after_handler(GenServer&);
+  std::optional<Snapshot> take_state(TermOrSnapshot state, bool must_save);
   void load(GenServer&, const ServerRecord&);
   void run_activate(GenServer&, const InitialRows&);
   void report_activation(const Term& loaded);
@@ -190,7 +198,7 @@ class ServerLayer {
   void report_held();
 
   ChildStrand& strand_;
-  Term state_;                    // the last good one, as save_state() gives it
+  TermOrSnapshot state_;          // the last good one
   Term unclaimed_ = atom("nil");  // the stored state, for as long as save_state() gives none
   Job job_;
   Term message_;

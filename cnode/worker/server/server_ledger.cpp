@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <memory>
 
+#include "otp/term/answer.h"
 #include "otp/util/overloaded.h"
+#include "worker/child/encoded_call.h"
 #include "worker/rows/staged_rows.h"
 #include "worker/server/message_rows.h"
 #include "worker/server/message_table.h"
@@ -18,6 +20,14 @@ constexpr std::size_t kMaxServerRecordBytes = (1U << 20) - 32;
 constexpr Duration kPlainCallIsOpen = std::chrono::seconds(60);
 // A sweep goes through all open calls, so an overloaded server must not make one for each refusal.
 constexpr Duration kSweepOpenCalls = std::chrono::seconds(1);
+
+// Another attempt of an encoded call need not be encoded itself.
+Term result_for_repeats(const Term& result) {
+  const Term* const reply = server::reply_in(result);
+  if (reply == nullptr) return result;
+  if (reply->is_atom() && *reply == encoded_call::refusal()) return atom("late");
+  return ok_answer(encoded_call::plain_reply(*reply));
+}
 
 }  // namespace
 
@@ -252,7 +262,7 @@ void ServerLedger::answer(const Term& from, const Term& result) {
   if (call.key) by_key_.erase(*call.key);
   conclude(call, result);
   release({from, call.key, result, call.ack == Ack::later});
-  for (const Term& retry : call.retries) release({retry, call.key, result});
+  for (const Term& retry : call.retries) release({retry, call.key, result_for_repeats(result)});
 }
 
 // A request during which nothing has changed may run again, so it needs no entry. But one that has
@@ -280,7 +290,7 @@ void ServerLedger::conclude(const Call& call, const Term& result) {
     requests_.set_deleted(true);
   }
   server::add_digest(call.digest, call.keep, requests_);
-  requests_.add(*call.key, call.keep, result);
+  requests_.add(*call.key, call.keep, result_for_repeats(result));
   unsaved_ = Unsaved::change;
 }
 

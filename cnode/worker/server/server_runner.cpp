@@ -7,6 +7,7 @@
 #include "otp/term/reason_text.h"
 #include "supervisorring/actor_base.h"
 #include "worker/child/child_strand.h"
+#include "worker/child/encoded_call.h"
 #include "worker/child/user_code.h"
 
 namespace supervisorring {
@@ -80,7 +81,9 @@ void ServerRunner::serve(const GenServer::From& from, const Term& request, WallM
       layer_->handler_stops(std::move(stop->reason));
     return;
   }
-  GenServer::CallReaction reaction = object.handle_call(call.request, from);
+  auto handled = encoded_call::handle(object, call.request, from);
+  if (!handled) return layer_->answer_unhandled(encoded_call::refusal());
+  GenServer::CallReaction& reaction = *handled;
   if (auto* reply = std::get_if<GenServer::Reply>(&reaction)) {
     // In a module, such a request is a crash.
     if (server::is_bad_request(reply->value)) layer_->count_crash(reply->value[1]);
@@ -338,10 +341,11 @@ void ServerRunner::close() {
 void ServerRunner::log_crash(const Term& reason, const Term& message) {
   if (!is_abnormal_stop(reason)) return;
   const std::string type = thrown_type(reason);
+  const Term request = encoded_call::plain_request(message).value_or(message);
   strand_.log(LogLevel::error, server_name(strand_.child()) +
                                    (type.empty() ? "" : " has thrown " + type + ", and") +
                                    " has crashed: " + to_text(reason, 500) +
-                                   ". Last message: " + redacted_text(message, 500));
+                                   ". Last message: " + redacted_text(request, 500));
 }
 
 void ServerRunner::log_lost_requests() {

@@ -62,6 +62,21 @@ TEST_F(LedgerOfAServer, WhatRunsDuringAWriteSharesTheNext) {
   EXPECT_EQ(ledger.take_replies().size(), 5U);
 }
 
+TEST_F(LedgerOfAServer, AnEncodedReplyGoesOnlyToItsOwnAttempt) {
+  const Term key = atom("key"), plain = ok_answer(atom("value"));
+  const Term encoded = ok_answer(tuple(atom("$encoded_reply"), binary(external_form(plain[1]))));
+  ledger.admit(atom("first"), request(key), now);
+  ledger.admit(atom("during"), request(key), now);
+  ledger.step(atom("first"), Snapshot::of(integer(1), Term()), {});
+  ledger.answer(atom("first"), encoded);
+  ledger.admit(atom("after"), request(key), now);
+
+  EXPECT_EQ(ServerRecord::from(record_of(write()))->requests().entries.at(0).second.result, plain);
+  std::vector<Term> results;
+  for (const ServerLedger::Reply& reply : ledger.take_replies()) results.push_back(reply.result);
+  EXPECT_EQ(results, (std::vector{encoded, plain, plain}));
+}
+
 TEST_F(LedgerOfAServer, AnErasureCausesAWriteOnlyIfNoOtherHasTakenIt) {
   ledger.erase_later({.erase = {"m1"}}, true);
   const std::int64_t first = ledger.erasure_batch();

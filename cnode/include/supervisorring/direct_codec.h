@@ -1,0 +1,388 @@
+// Reads and writes large values in the external term format, without a Term for each container.
+//
+// It follows the shapes and fields that the built-in codecs declare, and knows only the usual form
+// of each. Every other value or form goes through a Term and its Codec, at whatever depth it
+// occurs. So only the codecs have the rules of conversion and the error texts.
+//
+// Invariant: a result is the one that the codecs give. Without a result, the caller has to use the
+// codecs for the whole value, so a user's codec may see a part twice.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <bitset>
+#include <utility>
+#include <vector>
+
+#include "supervisorring/actor_base.h"
+#include "supervisorring/described.h"
+#include "supervisorring/saved_term.h"
+#include "supervisorring/term_cursors.h"
+
+namespace supervisorring::detail {
+
+// ---- the types that have a direct form --------------------------------------------------------
+
+template <class T>
+constexpr bool has_struct_key() {
+  if constexpr (Described<T, AsState>) return !kFormOf<T>.module.empty();
+  else return Described<T, AsStruct>;
+}
+
+// The keys '__struct__' and '__version__' count as further fields, behind the others.
+template <class T>
+inline constexpr std::size_t kKeyCount =
+    boost::mp11::mp_size<Fields<T>>() + has_struct_key<T>() + Described<T, AsState>;
+
+struct KeyOfField {
+  std::string_view key;
+  std::size_t field = 0;
+};
+
+template <class T>
+constexpr auto sorted_keys() {
+  std::array<KeyOfField, kKeyCount<T>> keys{};
+  std::size_t count = 0;
+  const auto add = [&](std::string_view key) {
+    std::size_t at = count;
+    for (; at > 0 && key < keys[at - 1].key; --at) keys[at] = keys[at - 1];
+    keys[at] = {key, count++};
+  };
+  boost::mp11::mp_for_each<Fields<T>>([&](auto field) { add(key_of(field)); });
+  if (has_struct_key<T>()) add(kStructKey);
+  if (Described<T, AsState>) add(kVersionKey);
+  return keys;
+}
+template <class T>
+SR_PER_LIBRARY inline constexpr auto kSortedKeys = sorted_keys<T>();
+
+constexpr bool is_plain_atom(std::string_view name) {
+  for (const char byte : name)
+    if (static_cast<unsigned char>(byte) > 127) return false;
+  return name.size() <= 255;
+}
+
+// SR_RENAME can give two fields one key, or a key that is no valid atom.
+template <class T>
+constexpr bool has_plain_keys() {
+  const auto& keys = kSortedKeys<T>;
+  for (std::size_t i = 0; i < keys.size(); ++i)
+    if (!is_plain_atom(keys[i].key) || (i > 0 && keys[i].key == keys[i - 1].key)) return false;
+  if constexpr (has_struct_key<T>()) return is_plain_atom(kFormOf<T>.module);
+  else return true;
+}
+
+template <class T, class Form>
+concept DirectFields = HasShape<T, Shape::fields> && Described<T, Form> &&
+    boost::describe::has_describe_members<T>::value && has_plain_keys<T>();
+template <class T>
+concept DirectStruct = DirectFields<T, AsMap> || DirectFields<T, AsStruct>;
+
+template <class T>
+concept DirectInteger = HasShape<T, Shape::integer> && std::numeric_limits<T>::digits <= 63;
+
+// These keys have the same order and equality as their terms.
+template <class T>
+concept DirectMap = HasShape<T, Shape::map> &&
+    (std::same_as<typename T::key_type, std::string> ||
+     (HasShape<typename T::key_type, Shape::integer> && sizeof(typename T::key_type) <= 8));
+
+// Its term is never one to which an optional gives a meaning, such as nil or {'$some', _}.
+template <class T>
+concept DirectContainer = HasShape<T, Shape::list> || DirectMap<T> || DirectStruct<T>;
+template <class T>
+concept DirectOptional = HasShape<T, Shape::optional> && DirectContainer<typename T::value_type>;
+
+template <class T>
+concept DirectOutcome = HasShape<T, Shape::outcome> && !std::is_void_v<typename Codec<T>::Success>;
+
+// Tells whether the direct path is worth its compile time.
+template <class T>
+constexpr bool may_be_large() {
+  constexpr auto kAny = []<template <class...> class List, class... Part>(List<Part...>*) {
+    return (may_be_large<std::remove_cvref_t<Part>>() || ...);
+  };
+  if constexpr (DirectStruct<T> || DirectFields<T, AsState>)
+    return kAny(static_cast<boost::mp11::mp_transform<TypeOfField, Fields<T>>*>(nullptr));
+  else if constexpr (HasShape<T, Shape::tuple> || DirectOptional<T>)
+    return kAny(static_cast<T*>(nullptr));
+  else if constexpr (DirectOutcome<T>) return may_be_large<typename Codec<T>::Success>();
+  else return DirectContainer<T>;
+}
+
+// ---- reading ----------------------------------------------------------------------------------
+
+class ValueReader {
+ public:
+  explicit ValueReader(const Term& bytes) : in_(bytes) {}
+
+  // Reads all the bytes as a tuple. `omitted` may return a term for each missing element.
+  template <class Tuple, class Omitted>
+  std::optional<Tuple> read_whole(Omitted omitted) {
+    std::optional<Tuple> values =
+        read_tuple<Tuple>(omitted, std::make_index_sequence<std::tuple_size_v<Tuple>>());
+    if (!in_.is_at_end()) return std::nullopt;
+    return values;
+  }
+
+ private:
+  template <class T>
+  std::optional<T> read() {
+    constexpr bool kIsDirect = (DirectContainer<T> && !FixedArray<T>) || DirectOptional<T> ||
+                               HasShape<T, Shape::tuple> || std::is_same_v<T, std::string>;
+    if constexpr (kIsDirect) {
+      const TermReader::Place start = in_.place();
+      if (depth_ < kMaxCursorDepth) {
+        ++depth_;
+        std::optional<T> value = read_usual_form<T>();
+        --depth_;
+        if (value || in_.has_failed()) return value;
+      }
+      in_.go_back(start);
+    }
+
+    Term term;
+    if (!in_.term(term)) return std::nullopt;
+    std::optional<T> value = decode_as<T>(term, mismatch_);
+    if (!value) in_.fail();
+    return value;
+  }
+
+  template <class T>
+  std::optional<T> read_usual_form() {
+    if constexpr (std::is_same_v<T, std::string>) {
+      return std::optional<T>(in_.binary());
+    } else if constexpr (DirectOptional<T>) {
+      if (!in_.is_at_list_or_map()) return std::nullopt;
+      T value = read<typename T::value_type>();
+      if (!value) return std::nullopt;
+      return std::optional<T>(std::in_place, std::move(value));
+    } else if constexpr (HasShape<T, Shape::tuple>) {
+      return read_tuple<T>([](auto) { return std::optional<Term>(); },
+                           std::make_index_sequence<std::tuple_size_v<T>>());
+    } else if constexpr (DirectStruct<T>) {
+      return read_struct<T>();
+    } else if constexpr (DirectMap<T>) {
+      return read_map<T>();
+    } else {
+      return read_list<T>();
+    }
+  }
+
+  template <class Tuple, class Omitted, std::size_t... I>
+  std::optional<Tuple> read_tuple([[maybe_unused]] Omitted omitted, std::index_sequence<I...>) {
+    const std::optional<std::size_t> arity = in_.open_tuple();
+    if (!arity || *arity > sizeof...(I)) return std::nullopt;
+
+    [[maybe_unused]] std::tuple<std::optional<std::tuple_element_t<I, Tuple>>...> values;
+    [[maybe_unused]] const auto fill = [&]<class T>(std::optional<T>& value, std::size_t index) {
+      if (index < *arity) value = read<T>();
+      else if (const auto term = omitted(std::type_identity<T>()))
+        value = decode_as<T>(*term, mismatch_);
+      return value.has_value();
+    };
+    if (!(fill(std::get<I>(values), I) && ...)) return std::nullopt;
+    return std::optional<Tuple>(std::in_place, *std::move(std::get<I>(values))...);
+  }
+
+  template <class List>
+  std::optional<List> read_list() {
+    const std::optional<std::size_t> length = in_.open_list();
+    if (!length) return std::nullopt;
+
+    List values;
+    if constexpr (PlainDoubles<List>) {
+      values.resize(*length);
+      if (!in_.floats(values)) return std::nullopt;
+    } else {
+      if constexpr (!DoubleEnded<List>) values.reserve(*length);
+      for (std::size_t i = 0; i < *length; ++i) {
+        auto value = read<typename List::value_type>();
+        if (!value) return std::nullopt;
+        values.push_back(*std::move(value));
+      }
+    }
+    if (!in_.close_list()) return std::nullopt;
+    return values;
+  }
+
+  template <class Map>
+  std::optional<Map> read_map() {
+    const std::optional<std::size_t> pairs = in_.open_map();
+    if (!pairs) return std::nullopt;
+
+    Map map;
+    for (std::size_t i = 0; i < *pairs; ++i) {
+      auto key = read<typename Map::key_type>();
+      if (!key) return std::nullopt;
+      auto value = read<typename Map::mapped_type>();
+      if (!value || !map.emplace(*std::move(key), *std::move(value)).second) return std::nullopt;
+    }
+    return map;
+  }
+
+  // The usual form has each key once, in any order.
+  template <class T>
+  std::optional<T> read_struct() {
+    if (in_.open_map() != kKeyCount<T>) return std::nullopt;
+
+    std::optional<T> value(std::in_place);
+    std::bitset<kKeyCount<T>> seen;
+    for (std::size_t pairs = 0; pairs < kKeyCount<T>; ++pairs) {
+      const std::optional<std::string_view> key = in_.atom();
+      if (!key) return std::nullopt;
+      const std::size_t field = read_field(*value, *key);
+      if (field == kKeyCount<T> || seen[field]) return std::nullopt;
+      seen[field] = true;
+    }
+    return value;
+  }
+
+  // Returns the index of the field, or the number of keys after a failure.
+  template <class T>
+  std::size_t read_field(T& value, std::string_view key) {
+    std::size_t index = 0, found = kKeyCount<T>;
+    for_each_field<T>([&](auto field) {
+      constexpr std::string_view kKey = key_of(decltype(field)());
+      const std::size_t own = index++;
+      if (key != kKey) return;
+      auto member = read<TypeOfField<decltype(field)>>();
+      if (!member) return;
+      value.*field.pointer = *std::move(member);
+      found = own;
+    });
+    if constexpr (has_struct_key<T>()) {
+      if (key == kStructKey && in_.atom() == kFormOf<T>.module) return index;
+    }
+    return found;
+  }
+
+  TermReader in_;
+  Mismatch mismatch_;
+  int depth_ = 0;
+};
+
+// ---- writing ----------------------------------------------------------------------------------
+
+// A value is written as as_term() or as saved_term() has it.
+enum class Purpose : bool { reply, state };
+
+template <Purpose For>
+class ValueWriter {
+ public:
+  explicit ValueWriter(TermWriter& out) : out_(out) {}
+
+  // A server's record has the version beside the state.
+  template <class T>
+  void write_whole(const T& value, [[maybe_unused]] WithVersion version = WithVersion::yes) {
+    try {
+      if constexpr (For == Purpose::state) write_struct(value, version);
+      else write(value);
+    } catch (const BadTerm&) { out_.decline(); }
+  }
+
+ private:
+  template <class T>
+  void write(const T& value) {
+    if constexpr (std::is_same_v<T, std::string>) {
+      out_.binary(value);
+    } else if constexpr (DirectInteger<T>) {
+      out_.integer(value);
+    } else if constexpr (HasShape<T, Shape::real>) {
+      const auto real = static_cast<double>(value);
+      out_.floats({&real, 1});
+    } else if constexpr (std::is_convertible_v<const T&, std::string_view>) {
+      out_.decline();  // Whether it is a binary or has a codec depends on its container.
+    } else {
+      if constexpr (DirectContainer<T> || DirectOptional<T> || DirectOutcome<T> ||
+                    HasShape<T, Shape::tuple>) {
+        if (depth_ < kMaxCursorDepth && has_usual_form(value)) {
+          ++depth_;
+          write_usual_form(value);
+          --depth_;
+          return;
+        }
+      }
+      if constexpr (For == Purpose::state) out_.term(saved_term(value));
+      else out_.term(encode_as<T>(value));
+    }
+  }
+
+  template <class T>
+  static bool has_usual_form([[maybe_unused]] const T& value) {
+    if constexpr (DirectOptional<T> || DirectOutcome<T>) return static_cast<bool>(value);
+    else return true;
+  }
+
+  template <class T>
+  void write_usual_form(const T& value) {
+    if constexpr (DirectOptional<T>) {
+      write(*value);
+    } else if constexpr (DirectOutcome<T>) {
+      out_.open_tuple(2);
+      out_.atom("ok");
+      write(*value);
+    } else if constexpr (HasShape<T, Shape::tuple>) {
+      out_.open_tuple(std::tuple_size_v<T>);
+      std::apply([&](const auto&... each) { (write(each), ...); }, value);
+    } else if constexpr (DirectStruct<T>) {
+      write_struct(value);
+    } else if constexpr (DirectMap<T>) {
+      write_map(value);
+    } else {
+      const std::size_t opened = out_.open_list(value.size());
+      if constexpr (PlainDoubles<T>) out_.floats(value);
+      else
+        for (const auto& each : value) write<typename T::value_type>(each);
+      out_.close_list(opened, value.size());
+    }
+  }
+
+  template <class Map>
+  void write_map(const Map& map) {
+    std::vector<const typename Map::value_type*> entries;
+    entries.reserve(map.size());
+    for (const auto& entry : map) entries.push_back(&entry);
+    const auto by_key = [](const auto* a, const auto* b) { return a->first < b->first; };
+    if (!std::is_sorted(entries.begin(), entries.end(), by_key))
+      std::sort(entries.begin(), entries.end(), by_key);
+
+    out_.open_map(entries.size());
+    for (const auto* entry : entries) {
+      write(entry->first);
+      write(entry->second);
+    }
+  }
+
+  template <class T>
+  void write_struct(const T& value, WithVersion version = WithVersion::yes) {
+    out_.open_map(kKeyCount<T> - (version == WithVersion::no));
+    write_pairs(value, version, std::make_index_sequence<kKeyCount<T>>());
+  }
+
+  template <class T, std::size_t... Rank>
+  void write_pairs([[maybe_unused]] const T& value, [[maybe_unused]] WithVersion version,
+                   std::index_sequence<Rank...>) {
+    (write_pair<Rank>(value, version), ...);
+  }
+
+  template <std::size_t Rank, class T>
+  void write_pair([[maybe_unused]] const T& value, [[maybe_unused]] WithVersion version) {
+    constexpr KeyOfField kNext = kSortedKeys<T>[Rank];
+    if constexpr (kNext.field < boost::mp11::mp_size<Fields<T>>()) {
+      out_.atom(kNext.key);
+      write(value.*boost::mp11::mp_at_c<Fields<T>, kNext.field>::pointer);
+    } else if constexpr (kNext.key == kStructKey) {
+      out_.atom(kNext.key);
+      out_.atom(kFormOf<T>.module);
+    } else if (version == WithVersion::yes) {
+      out_.atom(kNext.key);
+      out_.integer(kFormOf<T>.version);
+    }
+  }
+
+  TermWriter& out_;
+  int depth_ = 0;
+};
+
+}  // namespace supervisorring::detail

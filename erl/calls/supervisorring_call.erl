@@ -79,13 +79,24 @@ call_known(Key, Message, Timeout) ->
     case supervisorring_places:enter(Key) of
         undefined -> unknown;
         Pid ->
-            try call_process(Key, Pid, Message, Timeout)
+            try call_encoded(Key, Pid, Message, Timeout)
             catch
                 %% Its member may hang, which a client does not hear of otherwise.
                 exit:{Why, _} = Exit when Why =:= timeout; Why =:= {nodedown, node(Pid)} ->
                     supervisorring_places:forget(Key),
                     exit(Exit)
             after supervisorring_places:leave(Key)
+            end
+    end.
+
+call_encoded(Key, Pid, Message, Timeout) ->
+    case supervisorring_encoded:request(Key, Pid, Message) of
+        plain -> call_process(Key, Pid, Message, Timeout);
+        Encoded ->
+            Until = until(Timeout),
+            case supervisorring_encoded:outcome(call_process(Key, Pid, Encoded, Timeout)) of
+                refused -> call_process(Key, Pid, Message, supervisorring_deadline:left(Until));
+                Outcome -> Outcome
             end
     end.
 

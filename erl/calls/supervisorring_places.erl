@@ -18,7 +18,7 @@
 -export([start_link/0, find/2, learn/2, pid/1, enter/1, leave/1, callers/1, forget/1,
          members_gone/1, changed/2, forget_member/1, has_ticket/1, borrower/0, watch/3,
          knows_gate/1, is_at/2]).
--export([watch_exit/3]).
+-export([watch_exit/3, takes_encoded/2]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 -type key() :: supervisorring_children:key().
@@ -29,6 +29,7 @@
                 pid :: pid() | returning,
                 %% Whether its node has our monitor, and takes calls that have none of their own.
                 unmonitored = unasked :: unasked | asked | offered,
+                encoded = unasked :: unasked | asked | offered, % see supervisorring_encoded
                 monitor :: supervisorring_remote:monitor(),
                 ensured = none :: none | non_neg_integer(),
                 lender = none :: none | {Gate :: pid(), supervisorring_tickets:ticket()}}).
@@ -185,6 +186,21 @@ watch_exit(Key, Pid, Alias) ->
         error:badarg -> false
     end.
 
+%% Returns whether that instance is known to take encoded calls. The first time, its node is asked.
+-spec takes_encoded(key(), pid()) -> boolean().
+takes_encoded(Key, Pid) ->
+    try ets:lookup(?PLACES, Key) of
+        [#place{pid = Pid, encoded = offered}] ->
+            true;
+        [#place{pid = Pid, encoded = unasked}] ->
+            gen_server:cast(?MODULE, {ask_encoded, Key}),
+            false;
+        _ ->
+            false
+    catch
+        error:badarg -> false
+    end.
+
 %% Gives the ticket back.
 -spec leave(key()) -> ok.
 leave(Key) ->
@@ -306,6 +322,10 @@ handle_cast({ask_unmonitored, Key}, State) ->
         _ -> ok
     end,
     {noreply, State};
+handle_cast({ask_encoded, Key}, State) ->
+    _ = [ask_encoded(Place)
+         || #place{pid = Pid, encoded = unasked} = Place <- ets:lookup(?PLACES, Key), is_pid(Pid)],
+    {noreply, State};
 handle_cast({left, Key, Caller}, State) ->
     {noreply, left(Key, Caller, State)};
 handle_cast({supervisorring_greetings, Event}, State) ->
@@ -318,6 +338,9 @@ handle_cast(_Unknown, State) ->
 handle_info({takes_unmonitored_calls, {Key, Monitor}}, State) ->
     _ = [ets:update_element(?PLACES, Key, {#place.unmonitored, offered})
          || #place{monitor = Current} <- ets:lookup(?PLACES, Key), Current =:= Monitor],
+    {noreply, State};
+handle_info({takes_encoded_calls, {Key, Pid}}, State) ->
+    _ = pid(Key) =:= Pid andalso ets:update_element(?PLACES, Key, {#place.encoded, offered}),
     {noreply, State};
 handle_info({{ended, Key}, Monitor, process, _, Reason}, State) ->
     case ets:lookup(?PLACES, Key) of
@@ -361,6 +384,15 @@ handle_info(sweep, State) ->
     {noreply, State};
 handle_info(_Late, State) ->
     {noreply, State}.
+
+%% A C node answers for all its children, and a gate for those in C++. A member of 0.8 is silent.
+ask_encoded(#place{key = Key, pid = Pid, lender = Lender}) ->
+    true = ets:update_element(?PLACES, Key, {#place.encoded, asked}),
+    Question = {ask_encoded, self(), {Key, Pid}},
+    case Lender of
+        {Gate, _Ticket} -> supervisorring_remote:cast(Gate, Question);
+        none -> supervisorring_remote:send({supervisorring_unmonitored, node(Pid)}, Question, [])
+    end.
 
 %% The process's own reason would not tell whether it has got their requests.
 interrupt(Reason, Tickets) ->

@@ -7,7 +7,7 @@
 %% command that the BEAM cannot decode.
 -module(supervisorring_undecodable).
 
--export([input/2, unreadable/2, without_oversized/1, exit_reason/1, frame/1]).
+-export([input/2, unreadable/2, without_oversized/1, exit_reason/1, frame/1, beyond_otp/0]).
 
 -type reason() :: {unsupported_term | message_too_large, Cause :: binary()}.
 -type substitute() :: {input, supervisorring_protocol:event()}
@@ -128,13 +128,16 @@ order(Bytes) ->
     try [{order, binary_to_term(<<131, Bytes/binary>>)}]
     catch
         error:badarg ->
-            Cause = iolist_to_binary(["OTP ", erlang:system_info(otp_release),
-                                      " cannot decode it"]),
-            Reason = {unsupported_term, Cause},
+            Reason = beyond_otp(),
             Order = salvage(Bytes, 2, Reason),
             logger:warning("supervisorring: refused a term of the port program: ~0tP", [Order, 20]),
             fail_order(Order, Reason)
     end.
+
+-spec beyond_otp() -> reason().
+beyond_otp() ->
+    Cause = iolist_to_binary(["OTP ", erlang:system_info(otp_release), " cannot decode it"]),
+    {unsupported_term, Cause}.
 
 fail_order({Send, To, Message}, Reason) when Send =:= send; Send =:= send_noconnect ->
     case Message of

@@ -166,6 +166,10 @@ handle_cast({lend, Key, Borrower}, State) -> {noreply, lend(way(Key, State), Key
 handle_cast({greeting, Cache}, State) ->
     supervisorring_remote:cast(Cache, {supervisorring_greetings, {answered, node()}}),
     {noreply, State};
+handle_cast({ask_encoded, Cache, {_Key, Pid} = Tag}, State) ->
+    _ = [supervisorring_remote:send(Cache, {takes_encoded_calls, Tag}, [])
+         || #child{kind = proxy} <- [supervisorring_children:by_pid(Pid)]],
+    {noreply, State};
 %% A monitor would tell the caller the same, but it doubles the packets.
 handle_cast({exec, Manager, {onnode, _Id, {Caller, Ref}, _Fun} = Request}, State) ->
     case whereis(Manager) of

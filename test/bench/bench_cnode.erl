@@ -8,7 +8,7 @@
 -module(bench_cnode).
 
 -export([rows/0, init/1]).
--export([by_id/1, rate/3, supervise/3, start_children/4]).
+-export([by_id/1, rate/3, supervise/3, start_c_node/3, start_children/4]).
 
 -type call() :: fun((Id :: term(), Request :: term()) -> term()).
 
@@ -59,7 +59,8 @@ calls(Dir, Caller, Other) ->
     All = InCpp ++ [{"another BEAM", by_address(Server)}],
     [check_replies(Caller, All, Kind) || Kind <- [binary, floats, maps]],
 
-    compare("calls a second (targets for the ratio to erl_interface: 0.9, 0.8, and 0.8 for floats)",
+    compare("calls a second (targets for the ratio to erl_interface: 0.9 and 0.8 for small ones, "
+            "1.1 for floats and 1.15 for maps; beside a BEAM, 1.0 and 1.15)",
             Caller, All,
             [{"small, 1 caller", small, 1}, {"small, 16 callers", small, 16},
              {"1 MB binary", binary, 1}, {"100,000 floats", floats, 1}, {"1,000 maps", maps, 1}]),
@@ -209,13 +210,19 @@ supervise(Nodes, Sup, Members) ->
 owners(Member, Sup) -> erpc:call(Member, supervisorring_ring, up, [Sup]).
 
 start_c_node(Dir, Member) ->
+    [{_, Own} | _] = bench_quorum:releases(),
+    start_c_node(Dir, Member, Own).
+
+-spec start_c_node(file:filename(), node(), #{program := string(), engine := string(), _ => _}) ->
+          {port(), OsPid :: integer()}.
+start_c_node(Dir, Member, #{program := Ringnode, engine := Engine}) ->
     Name = peer:random_name("cpp"),
     Node = Name ++ "@127.0.0.1",
     Program = spawn_program(
-                os:getenv("BENCH_RINGNODE"),
+                Ringnode,
                 ["run", "--name", Node, "--listen", "127.0.0.1", "--join", atom_to_list(Member),
                  "--cookie-file", cookie_file(Dir), "--data-dir", filename:join(Dir, Name),
-                 "--supervisor", "on_c_node", "--workers", os:getenv("BENCH_ENGINE")]),
+                 "--supervisor", "on_c_node", "--workers", Engine]),
     bench:await(fun() -> owners(Member, on_c_node) =:= [list_to_atom(Node)] end),
     Program.
 

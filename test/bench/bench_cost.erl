@@ -12,8 +12,8 @@ labels() ->
      "    reductions each", "    packets for 100", "    bytes written to disk each"].
 
 %% Returns the result of the function, followed by the figures that labels/0 names.
--spec per_operation([node()], fun(() -> {Operations :: pos_integer(), Result :: number()})) ->
-          [number()].
+-spec per_operation([node()], fun(() -> {Operations :: pos_integer(), Result})) ->
+          [Result | number()].
 per_operation(Nodes, Run) ->
     Before = sums(Nodes, fun counters/0),
     {Count, Result} = Run(),

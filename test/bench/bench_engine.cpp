@@ -52,4 +52,39 @@ struct Engine : Actor<Engine, Count> {
 };
 SR_HANDLERS(Engine, add, compute, echo, crash, update, segfault, scale, bump);
 
-SUPERVISORRING_WORKERS(registry) { registry.add<Engine>("cpp_engine"); }
+enum class Status : std::uint8_t { open, paid };
+SR_ENUM(Status, open, paid);
+
+// It takes 100 bytes in the saved state.
+struct Order {
+  std::int64_t id = 0;
+  std::string customer;
+  Status status = Status::open;
+  std::int64_t cents = 0;
+  double weight = 0;
+};
+SR_MAP(Order, id, customer, status, cents, weight);
+
+struct Book {
+  std::vector<Order> orders;
+};
+SR_STATE(Book, 1, orders);
+
+struct Orders : Actor<Orders, Book> {
+  void fill(std::int64_t count) {
+    for (std::int64_t id = 1000; id < 1000 + count; ++id)
+      state.orders.push_back({id, "customer-" + std::to_string(id) + "@example.org", Status::open,
+                              id, static_cast<double>(id) / 7});
+  }
+  std::int64_t add(std::int64_t cents) {
+    next = (next + 997) % state.orders.size();
+    return state.orders[next].cents += cents;
+  }
+  std::size_t next = 0;
+};
+SR_HANDLERS(Orders, fill, add);
+
+SUPERVISORRING_WORKERS(registry) {
+  registry.add<Engine>("cpp_engine");
+  registry.add<Orders>("cpp_orders");
+}

@@ -44,13 +44,19 @@ saves(Dir, Settings, [{_, Bytes} | _] = Ids, Callers, Rival) ->
         ++ bench_store:rivals(Rival, Dir, length(Ids), Bytes),
     _ = [on(First, each, [Servers, update]) || {_, {[First | _], Servers}} <- Clusters],
     compare(io_lib:format("saving calls a second, ~b bytes, settings ~w", [Bytes, Settings]),
-            lists:append([[io_lib:format("~b callers", [Count]) | bench_cost:labels()]
+            lists:append([[io_lib:format("~b callers", [Count]), "    99th percentile, us"
+                           | bench_cost:labels()]
                           || Count <- Callers]),
             Clusters,
             fun({Members, Servers}) ->
-                lists:append([rate_and_cost(Members, Servers, Count, update) || Count <- Callers])
+                lists:append([with_percentile(Members, Servers, Count) || Count <- Callers])
             end),
     [stop(Members) || {_, {Members, _}} <- Clusters].
+
+with_percentile(Members, Servers, Callers) ->
+    [#{rate := Rate, p99_us := Percentile} | Cost] =
+        load_and_cost(Members, Servers, Callers, update),
+    [Rate, Percentile | Cost].
 
 rewritten(Dir) ->
     Ids = ids(scaled(48), 1000000),
@@ -243,19 +249,25 @@ transpose([[] | _]) -> [];
 transpose(Rows) -> [[hd(Row) || Row <- Rows] | transpose([tl(Row) || Row <- Rows])].
 
 -spec rate(member(), Servers :: list(), Callers :: pos_integer()) -> float().
-rate(Member, Servers, Callers) -> element(2, load(Member, Servers, Callers, update)).
+rate(Member, Servers, Callers) -> map_get(rate, load(Member, Servers, Callers, update)).
 
 -spec rate_and_cost([member(), ...], Servers :: list(), pos_integer(), update | rewrite) ->
           [number()].
-rate_and_cost([First | _] = Members, Servers, Callers, Request) ->
-    Run = fun() -> load(First, Servers, Callers, Request) end,
+rate_and_cost(Members, Servers, Callers, Request) ->
+    [#{rate := Rate} | Cost] = load_and_cost(Members, Servers, Callers, Request),
+    [Rate | Cost].
+
+load_and_cost([First | _] = Members, Servers, Callers, Request) ->
+    Run = fun() ->
+        #{calls := Calls} = Load = load(First, Servers, Callers, Request),
+        {Calls, Load}
+    end,
     bench_cost:per_operation(nodes_of(Members), Run).
 
 load(Member, Servers, Callers, Request) ->
     Load = on(Member, start_load, [Servers, Callers, Request]),
     timer:sleep(hd(option("BENCH_MS", "2000"))),
-    #{calls := Calls, rate := Rate} = on(Member, stop_load, [Load]),
-    {Calls, Rate}.
+    on(Member, stop_load, [Load]).
 
 ms(Fun) -> element(1, timer:tc(Fun)) / 1000.
 

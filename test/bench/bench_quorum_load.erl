@@ -123,23 +123,27 @@ start_load(Servers, Callers) -> start_load(Servers, Callers, update).
 start_load(Servers, Callers, Request) ->
     persistent_term:put(?MODULE, list_to_tuple(Servers)),
     Began = now_us(),
-    {Began, [spawn(fun() -> update(Request, 0, 0) end) || _ <- lists:seq(1, Callers)]}.
+    {Began, [spawn(fun() -> update(Request, []) end) || _ <- lists:seq(1, Callers)]}.
 
-update(Request, Count, Longest) ->
+update(Request, Times) ->
     Servers = persistent_term:get(?MODULE),
     {Us, _} = timer:tc(fun call/2, [element(rand:uniform(tuple_size(Servers)), Servers), Request]),
-    receive {'$gen_call', From, stop} -> gen_server:reply(From, {Count + 1, max(Us, Longest)})
-    after 0 -> update(Request, Count + 1, max(Us, Longest))
+    receive {'$gen_call', From, stop} -> gen_server:reply(From, [Us | Times])
+    after 0 -> update(Request, [Us | Times])
     end.
 
 %% Fails if a call has failed.
--spec stop_load(load()) -> #{calls := pos_integer(), rate := float(), longest_ms := float()}.
+-spec stop_load(load()) ->
+          #{calls := pos_integer(), rate := float(), p99_us := integer(), longest_ms := float()}.
 stop_load({Began, Callers}) ->
     Await = fun(Sent) -> {reply, Reply} = gen_server:receive_response(Sent, infinity), Reply end,
-    {Counts, Longest} =
-        lists:unzip(lists:map(Await, [gen_server:send_request(Pid, stop) || Pid <- Callers])),
-    #{calls => lists:sum(Counts), rate => 1.0e6 * lists:sum(Counts) / (now_us() - Began),
-      longest_ms => lists:max(Longest) / 1000}.
+    OfEach = lists:map(Await, [gen_server:send_request(Pid, stop) || Pid <- Callers]),
+    Took = now_us() - Began,
+
+    Times = lists:sort(lists:append(OfEach)),
+    Calls = length(Times),
+    #{calls => Calls, rate => 1.0e6 * Calls / Took, p99_us => lists:nth(ceil(0.99 * Calls), Times),
+      longest_ms => lists:last(Times) / 1000}.
 
 now_us() -> erlang:monotonic_time(microsecond).
 

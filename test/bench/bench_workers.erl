@@ -1,12 +1,14 @@
 %% C++ workers beside a BEAM. For bench.erl.
 %%
 %%   beside     calls a second to plain C++ children on one member, small and with 1 MB
+%%   small      the small ones to a C node
+%%   cpp_state  small changes a second to a C++ server with 9,000 orders (0.9 MB) on one member
 %%   cpp_saves  synced saves a second of C++ servers on three members under `quorum'
 %%   faults     what BENCH_FAULTS (1000) segmentation faults, five a second, do to the Elixir
 %%              servers and children of such a ring, beside exceptions at the same rate
 %%
-%% BENCH_ROUNDS, BENCH_MS and EARLIER are as in bench_quorum.erl, but a turn of `beside' takes
-%% 500 ms by default, and no earlier release takes part in `faults'.
+%% BENCH_ROUNDS, BENCH_MS and EARLIER are as in bench_quorum.erl, but a turn of the first three
+%% takes 500 ms by default, and no earlier release takes part in `faults'.
 -module(bench_workers).
 
 -export([rows/0]).
@@ -17,7 +19,9 @@
 -define(MOST_EXCEPTIONS, 50).
 
 -spec rows() -> [{string(), fun((file:filename()) -> term())}].
-rows() -> [{"beside", fun beside/1}, {"cpp_saves", fun saves/1}, {"faults", fun faults/1}].
+rows() ->
+    [{"beside", fun beside/1}, {"small", fun small/1}, {"cpp_state", fun state/1},
+     {"cpp_saves", fun saves/1}, {"faults", fun faults/1}].
 
 beside(Dir) ->
     Rings = [{Name, ring(Dir, Release, 1)} || {Name, Release} <- releases()],
@@ -36,6 +40,39 @@ beside(Dir) ->
           [erpc:call(Node, Run) || Run <- [Rate(small, 1), Rate(small, 16), Rate(binary, 1)]]
       end),
     [stop(Members) || {_, Members} <- Rings].
+
+small(Dir) ->
+    Start = fun(Release) ->
+        [{_, Node}] = Members = bench_quorum:ring(Dir, Release, [{partitions, keep_all}], 1),
+        bench_cnode:supervise([Node], on_c_node, native),
+        CNode = bench_cnode:start_c_node(Dir, Node, Release),
+        bench_cnode:start_children(Node, on_c_node, cpp_engine, lists:seq(1, 16)),
+        {Members, CNode}
+    end,
+    Rings = [{Name, Start(Release)} || {Name, Release} <- releases()],
+
+    bench_quorum:compare(
+      "small calls a second to a C node (target for the ratio: 0.97)", ["1 caller", "16 callers"],
+      Rings, fun({[{_, Node}], _}) -> [small_calls(Node, on_c_node, N) || N <- [1, 16]] end),
+    [begin bench:kill(CNode), stop(Members) end || {_, {Members, CNode}} <- Rings].
+
+state(Dir) ->
+    Fill = fun() ->
+        {ok, Sup} = supervisorring_plain:start_link([{name, orders}, {on_demand, cpp_orders}]),
+        unlink(Sup),
+        ok = supervisorring:call(orders, 1, {fill, 9000})
+    end,
+    Rings = [{Name, bench_quorum:ring(Dir, Release, [{workers, [Engine]}, {cluster_size, 1}], 1)}
+             || {Name, #{engine := Engine} = Release} <- releases()],
+    [erpc:call(Node, Fill) || {_, [{_, Node}]} <- Rings],
+
+    bench_quorum:compare(
+      "small changes a second to a C++ state of 0.9 MB (target for the ratio to 0.8: 5)",
+      ["1 caller"], Rings, fun([{_, Node}]) -> [small_calls(Node, orders, 1)] end),
+    [stop(Members) || {_, Members} <- Rings].
+
+small_calls(Node, Sup, Callers) ->
+    erpc:call(Node, fun() -> bench_cnode:rate(bench_cnode:by_id(Sup), small, Callers) end).
 
 saves(Dir) ->
     Ids = lists:seq(1, bench:scaled(1000)),

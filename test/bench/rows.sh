@@ -5,8 +5,8 @@ build=$(cd "$1" && pwd)
 shift
 
 beam_rows="calls cnode actor_reads actor_saves pooler database growth checkpoints rows"
-beam_rows="$beam_rows beside cpp_saves faults handlers saves synced megabyte moves bystander fill"
-beam_rows="$beam_rows rewritten transfers idle timers pending isolation starts"
+beam_rows="$beam_rows beside small cpp_state cpp_saves faults handlers saves synced megabyte moves"
+beam_rows="$beam_rows bystander fill rewritten transfers idle timers pending isolation starts"
 beam_rows="$beam_rows first receipts undue supervisors waiting thirty children import distance"
 rows=${*:-native $beam_rows}
 wanted() { case " $rows " in *" $1 "*) ;; *) return 1 ;; esac; }
@@ -43,7 +43,8 @@ if wanted distance; then
 fi
 
 # A release loads only workers that were compiled with its own headers. The flags are CMake's.
-if [ -n "${EARLIER:-}" ] && { wanted beside || wanted cpp_saves; }; then
+if [ -n "${EARLIER:-}" ] &&
+  { wanted beside || wanted small || wanted cpp_state || wanted cpp_saves; }; then
   ../../scripts/cached "${CXX:-g++}" -std=c++20 -O2 -DNDEBUG -fPIC -I"$EARLIER/cnode/include" \
     -c bench_engine.cpp -o "$dir/earlier_engine.o"
   "${CXX:-g++}" -shared "$dir/earlier_engine.o" -o "$dir/earlier_engine.so"

@@ -71,6 +71,18 @@ stop(Owner) -> true = exit(Owner, {shutdown, stopped}), ok.
 -spec await_stop(Owner :: pid()) -> ok.
 await_stop(Owner) -> receive {'EXIT', Owner, _} -> ok end.
 
+%% The search of the code path can take long.
+-spec log_if_module(#{module := binary(), atom() => term()}) -> ok.
+log_if_module(#{module := Name}) ->
+    File = unicode:characters_to_list([Name, ".beam"]),
+    case is_list(File) andalso is_list(code:where_is_file(File)) of
+        true ->
+            supervisorring_once:log({class_wins, Name}, notice, "the C++ class ~ts runs in place "
+                                    "of the module of that name", [Name]);
+        false ->
+            ok
+    end.
+
 %% Completes the sentence "the worker process ...".
 -spec describe(ExitReason :: term()) -> binary().
 describe({shutdown, {refused, Why}}) -> <<"does not start: ", Why/binary>>;
@@ -178,6 +190,7 @@ take_step({order, {loaded, Classes, Warnings}}, #state{parent = Parent} = State)
     Parent ! {?ORDER, {workers_up, #{group => State#state.group, port => self(),
                                      os_pid => State#state.os_pid, classes => Classes,
                                      warnings => Warnings}}},
+    supervisorring_background:run(classes, fun() -> [log_if_module(Each) || Each <- Classes] end),
     State#state{phase = running};
 %% Its other threads run on for a moment, with memory that may be damaged.
 take_step({order, {faulted}}, State) ->

@@ -17,7 +17,6 @@ import ExUnit.Assertions
 
 readme = File.read!(Path.join(__DIR__, "../../README.md"))
 [iex] = Regex.run(~r/iex --name [^`]+/, readme)
-[compilers] = Regex.run(~r/compilers: [^`]+/, readme)
 [_, server, tree, call] = Regex.run(~r/(.*^end\n)\n(.*)^(Supervisorring.call.*)/ms, pages)
 
 # The guides continue with the README's Page.
@@ -51,9 +50,8 @@ promised = &List.last(Regex.run(~r/# => (.*)/, &1))
 assert Terminal.type(dev1, counters) == promised.(counters)
 
 # A counter moves to the C node with its value, and comes back when that node leaves.
-Terminal.edit("mix.exs", ~r/deps: deps\(\)/, compilers <> ", deps: deps()")
-File.mkdir!("c_src")
-File.write!("c_src/counter.cpp", counter_class)
+[_, class_file] = Regex.run(~r/Save this as `([^`]+)`/, readme)
+File.write!(class_file, counter_class)
 cpp1 = Terminal.open(counter_node)
 Terminal.await(cpp1, "listens on")
 owner = ":supervisorring.find(Counters, :rain)"
@@ -63,8 +61,6 @@ Terminal.run("_build/dev/lib/supervisorring/priv/ringnode leave --name cpp1@127.
 Terminal.await(cpp1, :exit)
 Terminal.eventually(dev1, reads_21_on.("dev1"))
 
-# Each further environment would compile the class again. The guide builds its own by hand.
-File.rm_rf!("c_src")
 Terminal.run("make -C ../supervisorring install")
 
 # The servers, and the C node beside them
@@ -99,6 +95,11 @@ Terminal.edit(application, start, tree)
 # Unnamed nodes
 unnamed = Terminal.open("iex -S mix")
 assert Terminal.type(unnamed, call) == "1"
+
+# After a restart, the class replaced the reader's module, whose edits then did nothing.
+assert Terminal.type(unnamed, counters) == promised.(counters)
+initial_call = ":proc_lib.translate_initial_call(Process.whereis(:rain))"
+assert Terminal.type(unnamed, initial_call) == "{Counter, :init, 1}"
 assert Terminal.type(unnamed, classic) == ":nonode@nohost"
 Terminal.edit("test/my_app_test.exs", ~r/assert .*/, "assert 1 == #{call}")
 assert Terminal.run("mix test") =~ ~r/ 0 failures|Result: \d+ passed/

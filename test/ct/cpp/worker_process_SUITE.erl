@@ -53,7 +53,11 @@ a_faulting_call_fails_once_and_its_id_goes_on(Config) ->
     eventually(fun() -> length(dropin_kit:lines(Beam, "the worker process ends")) end, 7, ?MS),
     [?assert(voters_kit:has(dropin_kit:lines(Beam, Handler),
                             "class Deadly.*Stack: .*read_header.* at deadly_worker.cpp:"))
-     || Handler <- ["Handler: segfault", "Handler: offloaded"]].
+     || Handler <- ["Handler: segfault", "Handler: offloaded"]],
+
+    %% Of the classes, only this one is a module too. The library has been loaded eight times.
+    ?assertMatch([_], dropin_kit:lines(Beam, "runs in place of the module")),
+    ?assertMatch([_], dropin_kit:lines(Beam, "the C++ class failing_child")).
 
 a_faulting_call_on_a_c_node_is_not_retried(Config) ->
     [Beam] = dropin_kit:members(["a"], #{}),

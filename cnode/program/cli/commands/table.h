@@ -40,7 +40,8 @@ inline constexpr auto kCommands = std::to_array<Command>({
      "list the saved states that C++ workers would refuse (a dry run)",
      "--name app@10.0.0.5 --workers ./liborders.so Orders", add_check},
 
-    {"terminate", "Change a child", "stop a child until the membership changes",
+    {"terminate", "Change a child",
+     "stop a child until a member joins or leaves, or a server until its next request",
      "--name app@10.0.0.5 Orders order-17", add_change<ChildCommand::terminate>},
     {"restart", "Change a child", "start a child that is terminated, in backoff or quarantined",
      "--name app@10.0.0.5 Orders order-17", add_change<ChildCommand::restart>},

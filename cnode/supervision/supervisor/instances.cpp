@@ -621,11 +621,9 @@ void Instances::warn(const Term& pid, const Term& cause, Instant now) {
   if (sup_.local->id_of(pid)) warned_.insert_or_assign(pid, Warning{cause, now + kWarningLasts});
 }
 
-// A keeper reports {'$not_final', stop | link, Reason} if it knows that the exit was not the
-// child's choice (erl/supervisor/supervisorring_bystanders.erl).
 bool Instances::spare(ProcessContext& context, const Term& pid, const Term& reported) {
-  const bool is_marked = reported.is_tagged("$not_final", 3);
-  const Term& reason = is_marked ? reported[2] : reported;
+  const Term& reason = unmarked(reported);
+  const bool is_marked = &reason != &reported;
   Term cause = is_marked ? reported[1] : Term();
   if (const auto warning = warned_.extract(pid);
       warning && context.time().now < warning.mapped().until &&

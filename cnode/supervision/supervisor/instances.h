@@ -26,6 +26,12 @@ namespace supervisorring {
 
 class LocalSup;
 
+// A keeper reports {'$not_final', stop | link, Reason} if it knows that the exit was not the
+// child's choice (erl/supervisor/supervisorring_bystanders.erl). This returns the reason itself.
+inline const Term& unmarked(const Term& reported) {
+  return reported.is_tagged("$not_final", 3) ? reported[2] : reported;
+}
+
 class Instances {
  public:
   Instances(LocalSup& local, ChildHost& host, SupervisorState& sup, const MemberSettings& settings,

@@ -84,8 +84,8 @@ void LocalSup::handle_exit(ProcessContext& context, const Term& pid, const Term&
 }
 
 void LocalSup::exited(ProcessContext& context, const Term& pid, const Term& reason) {
+  if (sup_->local->id_of(pid)) parts_.ambiguous_exits.note(pid, unmarked(reason));
   if (instances_->exited(context, pid, reason) || starts_.exited(context, pid, reason)) return;
-  if (sup_->local->id_of(pid)) parts_.ambiguous_exits.note(pid, reason);
   if (const auto id = sup_->flags.on_demand ? sup_->local->id_of(pid) : std::nullopt)
     activator_->server_exited(*id, reason);
   sup_->local->exited(pid, reason, context.time().now);

@@ -18,6 +18,7 @@ suite() -> [{timetrap, {seconds, 90}}].
 
 all() ->
     [a_stop_of_the_tree_deletes_no_child, a_handoff_deletes_no_linked_child,
+     a_call_that_a_linked_handoff_interrupts_runs_once,
      migrate_reaches_the_new_instance_by_name, a_taken_name_has_its_remedy_logged,
      a_node_without_the_code_is_not_ready, a_beam_serves_what_a_class_cannot,
      a_rollback_keeps_a_field_and_a_key, a_large_state_moves, a_saved_regex_is_compiled_again].
@@ -90,6 +91,17 @@ a_handoff_deletes_no_linked_child(Config) ->
     supervise(Beam("c", ["a"]), #{}),
     await_placed(A, Games ++ Rooms, ["a", "b", "c", "x"]),
     in(A, fun() -> await_values(Games ++ Rooms) end).
+
+%% The child has the reason of a C++ instance that has moved, so its caller sent the call again.
+a_call_that_a_linked_handoff_interrupts_runs_once(_Config) ->
+    A = beam("a", []),
+    supervise(A, #{}),
+    in(A, fun() ->
+        add_saved([game]),
+        Reason = {shutdown, {moved, self()}},
+        ?assertExit({Reason, _}, call(game, {add_and_exit, Reason})),
+        eventually(fun() -> catch call(game, get) end, 1001, ?MS)
+    end).
 
 %% Handoffs
 

@@ -46,6 +46,9 @@ handle_call({set, Value}, _From, _Old) -> {reply, ok, Value};
 handle_call(save, _From, Value) -> {reply, supervisorring:checkpoint(Value), Value};
 handle_call({link, Pid}, _From, Value) -> {reply, link(Pid), Value};
 handle_call({relay, To, Request}, _From, Value) -> {reply, gen_server:call(To, Request), Value};
+handle_call({add_and_exit, Reason}, _From, Value) ->
+    ok = supervisorring:checkpoint(Value + 1),
+    exit(Reason);
 handle_call({stop, Reason}, _From, Value) -> {stop, Reason, ok, Value}.
 
 handle_cast(_Request, Value) -> {noreply, Value}.

@@ -157,7 +157,7 @@ sr_chaos_test(chaos_crashes chaos LONG WITH CLASS=crashes SEED=4 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_crashes_more chaos EXTRA WITH CLASS=crashes SEED=6 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_newcomers chaos LONG WITH CLASS=newcomers SEED=1 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_newcomers_postgres chaos EXTRA
-  WITH CLASS=newcomers STORE=postgres SEED=1 SEEDS=2 JOBS=2)
+  WITH CLASS=newcomers STORE=postgres SEED=72005 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_newcomers_more chaos EXTRA WITH CLASS=newcomers SEED=3 SEEDS=6 JOBS=2)
 sr_chaos_test(chaos_isolation chaos LONG WITH CLASS=isolation SEED=1)
 sr_chaos_test(chaos_burst chaos EXTRA WITH CLASS=isolation EVENTS=burst SEED=1)

@@ -241,6 +241,12 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   return around;
 }
 
+bool ViewDriver::knows_other_store() const {
+  return std::ranges::any_of(peers_.connected, [this](const auto& each) {
+    return each.second.hello && !stores_->other_store(each.first).empty();
+  });
+}
+
 void ViewDriver::check_stores(ProcessContext& context) {
   NodeSet apart;
   for (const Term& node : ring_.up()) {

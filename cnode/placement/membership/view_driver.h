@@ -121,6 +121,8 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool expects_states() const { return claims_.expects_states(); }
   // Tells whether a member of another cluster is connected, whether it is up or not.
   bool knows_other_cluster() const { return claims_.knows_other_cluster(); }
+  // The same for a member of ours that uses another store.
+  bool knows_other_store() const;
   // Tells whether another member of this cluster is up and still serves.
   bool has_serving_sibling() const { return claims_.has_serving_sibling(); }
   bool may_merge_with(const Term& node) const { return claims_.may_merge_with(node); }

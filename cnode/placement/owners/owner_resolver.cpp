@@ -425,7 +425,7 @@ void OwnerResolver::tell_host(SupervisorState& sup) {
   const Term key = tuple(atom("owners"), sup.name);
   // Requests find their way from any member, so callers may go by gossip until the view follows.
   // But gossip may soon list a member of another cluster, which would serve them from its store.
-  const bool trusts_gossip = !views_.knows_other_cluster();
+  const bool trusts_gossip = !views_.knows_other_cluster() && !views_.knows_other_store();
   const View* const view = trusts_gossip ? views_.view() : nullptr;
   const bool lags = view && std::ranges::any_of(ring_.up(), [&](const Term& node) {
                       return !view->find(node) && !views_.stays_out(node);

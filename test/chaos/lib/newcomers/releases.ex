@@ -49,7 +49,7 @@ defmodule Chaos.Newcomers.Releases do
   defp roll_out(plan, %{canary: member, flaw: flaw}, try_out) do
     Nodes.start(Map.put(plan, :c_supervisors, [Tills]), member, {:class, "canary_#{flaw}"})
     gets_ready?(plan, member)
-    if flaw == :full_disk, do: Machine.set(member, is_full: 1)
+    if flaw == :full_disk, do: Machine.set(member, is_volatile: 1, is_full: 1)
     try_out.()
 
     Machine.set(member, is_full: 0)

@@ -45,7 +45,9 @@ handle_call(get, _From, Value) -> {reply, Value, Value};
 handle_call({set, Value}, _From, _Old) -> {reply, ok, Value};
 handle_call(save, _From, Value) -> {reply, supervisorring:checkpoint(Value), Value};
 handle_call({link, Pid}, _From, Value) -> {reply, link(Pid), Value};
-handle_call({relay, To, Request}, _From, Value) -> {reply, gen_server:call(To, Request), Value};
+%% A handoff that is given up kills its new instance, and nobody would restart the manager.
+handle_call({relay, To, Request}, _From, Value) ->
+    {reply, catch gen_server:call(To, Request), Value};
 handle_call({add_and_exit, Reason}, _From, Value) ->
     ok = supervisorring:checkpoint(Value + 1),
     exit(Reason);

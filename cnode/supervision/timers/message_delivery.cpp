@@ -15,11 +15,11 @@ constexpr RetryPolicy kUnavailableRetry{kMaxTimerMs, 50,
                                         kLongestPostponement / std::chrono::milliseconds(1)};
 // By then a failover is over.
 constexpr std::int64_t kLoggedPostponement = 10;
-// Health hears of this one and all later ones. The postponements before it take 6 s.
+// Health hears of this postponement and all later ones. Those before it take 6 s.
 constexpr std::int64_t kReportedPostponement = 8;
-// An older write would leave the delivery too little of its life.
+// An older write would leave the delivery too little time before it expires.
 constexpr Duration kConfirmationLasts = std::chrono::seconds(5);
-// One that has waited for room makes do with less, or each wait would cost a write.
+// A delivery that was queued accepts an older one, or each wait would cost a write.
 constexpr Duration kConfirmationOfWaiterLasts = std::chrono::seconds(20);
 
 bool finds_passivated(const ServerAnswer& answer) {
@@ -45,22 +45,31 @@ void MessageDelivery::start(ProcessContext& context, WallMs confirmed) {
   const bool is_suspect = parts_.suspects.marks_of(context, rows_.front()).has_value();
   if (is_suspect) parts_.guard.suspect(target());
   is_cached_pid_ = cached && !is_suspect;
-  if (is_cached_pid_) target_activated(context, {ServerAnswer::Kind::replied, *cached});
-  else parts_.guard.activate(context, target(), next(&MessageDelivery::target_activated));
+  if (is_cached_pid_) activated(context, {ServerAnswer::Kind::replied, *cached});
+  else enter_activating(context);
 }
 
-void MessageDelivery::target_activated(ProcessContext& context, const ServerAnswer& answer) {
+// ---- activating --------------------------------------------------------------------------------
+
+void MessageDelivery::enter_activating(ProcessContext& context) {
+  parts_.guard.activate(context, target(), next(&MessageDelivery::activated));
+}
+
+void MessageDelivery::activated(ProcessContext& context, const ServerAnswer& answer) {
   if (!is_current()) return concluded(context, {});
   if (answer.kind != ServerAnswer::Kind::replied)
-    return acknowledge(context, ServerAnswer{.value = answer.value, .has_died = answer.has_died});
+    return enter_acknowledging(context,
+                               ServerAnswer{.value = answer.value, .has_died = answer.has_died});
   target_pid_ = answer.value;
-  offer(context, kConfirmationLasts);
+  enter_confirming(context, kConfirmationLasts);
 }
 
+// ---- confirming --------------------------------------------------------------------------------
+
 // A fenced instance may list messages whose receipts are long gone, but it cannot write.
-void MessageDelivery::offer(ProcessContext& context, Duration confirmation_lasts) {
+void MessageDelivery::enter_confirming(ProcessContext& context, Duration confirmation_lasts) {
   if (const auto marks = parts_.suspects.marks_of(context, rows_[delivered_])) {
-    if (delivered_ > 0) return acknowledge(context, std::nullopt);
+    if (delivered_ > 0) return enter_acknowledging(context, std::nullopt);
     // A batch cannot shrink once it is marked.
     const std::size_t room = std::max(parts_.windows.room(target_pid_), TargetWindows::kLeast);
     rows_.resize(std::min(rows_.size(), room));
@@ -73,21 +82,17 @@ void MessageDelivery::offer(ProcessContext& context, Duration confirmation_lasts
 }
 
 void MessageDelivery::missed_turn(ProcessContext& context) {
-  acknowledge(context, ServerAnswer{.value = atom("no_turn")});
+  enter_acknowledging(context, ServerAnswer{.value = atom("no_turn")});
 }
 
-table::Next MessageDelivery::in_turn(ProcessContext& context, std::size_t index) const {
-  const RowId& id = rows_[index].id;
-  const std::int64_t previous = index == delivered_ ? 0 : rows_[index - 1].id.counter;
-  const RowQueue receipt(ReceiptKey{server_, id.origin});
-  return {receipt, previous, id.counter, wall_ms(context) + kReceiptIsKept};
-}
+// ---- queued ------------------------------------------------------------------------------------
 
+// The confirmation leads here, and straight on if there is room.
 // Only a few suspects have a turn at a time, and it would run out while they wait for room.
 void MessageDelivery::attempt(ProcessContext& context) {
   if (parts_.windows.is_overloaded(target_pid_))
-    return acknowledge(context, ServerAnswer{.value = atom("overloaded")});
-  if (has_turn()) return send_batch(context);
+    return enter_acknowledging(context, ServerAnswer{.value = atom("overloaded")});
+  if (has_turn()) return enter_sending(context);
 
   const std::size_t room = parts_.windows.room(target_pid_);
   if (room == 0)
@@ -96,19 +101,28 @@ void MessageDelivery::attempt(ProcessContext& context) {
                                  if (!is_abandoned()) got_room(own);
                                });
   if (marked_.empty()) rows_.resize(std::min(rows_.size(), delivered_ + room));
-  send_batch(context);
+  enter_sending(context);
 }
 
 // The instance may have moved or died meanwhile.
 void MessageDelivery::got_room(ProcessContext& context) {
   if (!is_current()) return concluded(context, {});
   is_cached_pid_ = true;
-  if (marked_.empty()) offer(context, kConfirmationOfWaiterLasts);
-  else if (wall_ms(context) < confirmed_ + kConfirmationOfWaiterLasts) send_batch(context);
-  else acknowledge(context, ServerAnswer{.value = atom("overloaded")});
+  if (marked_.empty()) enter_confirming(context, kConfirmationOfWaiterLasts);
+  else if (wall_ms(context) < confirmed_ + kConfirmationOfWaiterLasts) enter_sending(context);
+  else enter_acknowledging(context, ServerAnswer{.value = atom("overloaded")});
 }
 
-void MessageDelivery::send_batch(ProcessContext& context) {
+// ---- sending -----------------------------------------------------------------------------------
+
+table::Next MessageDelivery::in_turn(ProcessContext& context, std::size_t index) const {
+  const RowId& id = rows_[index].id;
+  const std::int64_t previous = index == delivered_ ? 0 : rows_[index - 1].id.counter;
+  const RowQueue receipt(ReceiptKey{server_, id.origin});
+  return {receipt, previous, id.counter, wall_ms(context) + kReceiptIsKept};
+}
+
+void MessageDelivery::enter_sending(ProcessContext& context) {
   answers_.resize(rows_.size());
   unanswered_ = rows_.size() - delivered_;
   batch_ = parts_.windows.open(target_pid_, unanswered_, context.time().now);
@@ -132,14 +146,33 @@ void MessageDelivery::batch_answered(ProcessContext& context) {
   // distant target could be gone each time. Its activation has just succeeded, and needs no guard.
   const bool has_missed = delivered_ < rows_.size() && finds_passivated(answers_[delivered_]);
   if (has_missed && !is_cached_pid_ && is_current() && reactivations_++ < kMaxReactivations)
-    return access_.activate(context, target(), next(&MessageDelivery::target_reactivated));
+    return access_.activate(context, target(), next(&MessageDelivery::reactivated));
 
   end_turn(context);
-  if (!is_abandoned()) delivered(context);
+  if (!is_abandoned()) leave_sending(context);
 }
 
+// The requests may have overtaken each other, but the first of them is never early.
+void MessageDelivery::leave_sending(ProcessContext& context) {
+  if (delivered_ == rows_.size()) return enter_acknowledging(context, std::nullopt);
+  const ServerAnswer answer = answers_[delivered_];
+  if (answer.is("early")) return attempt(context);
+  if (answer.kind == ServerAnswer::Kind::unavailable && !answer.has_died &&
+      std::exchange(is_cached_pid_, false))
+    return enter_activating(context);
+
+  const auto message = MessageBody::from(rows_[delivered_].body);
+  if (answer.kind != ServerAnswer::Kind::failed ||
+      message.crashes + 1 < message.notes.retry.attempts)
+    return enter_acknowledging(context, answer);
+  crash_ = answer.value;
+  enter_burying(context);
+}
+
+// ---- reactivating ------------------------------------------------------------------------------
+
 // The mark and the turn of a suspect hold for each instance on the same member.
-void MessageDelivery::target_reactivated(ProcessContext& context, const ServerAnswer& answer) {
+void MessageDelivery::reactivated(ProcessContext& context, const ServerAnswer& answer) {
   const bool has_stayed =
       answer.kind == ServerAnswer::Kind::replied && answer.value.node() == target_pid_.node();
   if (!is_current()) return concluded(context, {});
@@ -149,54 +182,43 @@ void MessageDelivery::target_reactivated(ProcessContext& context, const ServerAn
   }
 
   end_turn(context);
-  delivered(context);
+  leave_sending(context);
 }
 
-// The requests may have overtaken each other, but the first of them is never early.
-void MessageDelivery::delivered(ProcessContext& context) {
-  if (delivered_ == rows_.size()) return acknowledge(context, std::nullopt);
-  const ServerAnswer answer = answers_[delivered_];
-  if (answer.is("early")) return attempt(context);
-  if (answer.kind == ServerAnswer::Kind::unavailable && !answer.has_died &&
-      std::exchange(is_cached_pid_, false))
-    return parts_.guard.activate(context, target(), next(&MessageDelivery::target_activated));
-  const auto message = MessageBody::from(rows_[delivered_].body);
-  if (answer.kind != ServerAnswer::Kind::failed ||
-      message.crashes + 1 < message.notes.retry.attempts)
-    return acknowledge(context, answer);
-  crash_ = answer.value;
-  begin_burial(context);
-}
+// ---- burying -----------------------------------------------------------------------------------
 
-void MessageDelivery::begin_burial(ProcessContext& context) {
+void MessageDelivery::enter_burying(ProcessContext& context) {
   confirmed_ = wall_ms(context);  // The handler may have outlasted the last confirmation.
-  ask_own(context, table::has(rows_[delivered_]), {}, next(&MessageDelivery::bury_message));
+  ask_own(context, table::has(rows_[delivered_]), {}, next(&MessageDelivery::burial_confirmed));
 }
 
-void MessageDelivery::bury_message(ProcessContext& context, const ServerAnswer& confirmation) {
+void MessageDelivery::burial_confirmed(ProcessContext& context, const ServerAnswer& confirmation) {
   if (!confirmation.is("done")) return concluded(context, confirmation);
   const auto message = MessageBody::from(rows_[delivered_].body);
   const table::Append bury =
       burial(context, atom("cast"), message.bytes, tuple(atom("from"), server_), message.notes);
   ask(context, {target(), &target_pid_, confirmed_}, {in_turn(context, delivered_), {bury}},
-      next(&MessageDelivery::message_buried));
+      next(&MessageDelivery::buried));
 }
 
-void MessageDelivery::message_buried(ProcessContext& context, const ServerAnswer& answer) {
-  if (!answer.is("done")) return acknowledge(context, answer);
+void MessageDelivery::buried(ProcessContext& context, const ServerAnswer& answer) {
+  if (!answer.is("done")) return enter_acknowledging(context, answer);
   report_burial(context, target());
   ++delivered_;
-  acknowledge(context, std::nullopt);
+  enter_acknowledging(context, std::nullopt);
 }
 
+// ---- acknowledging -----------------------------------------------------------------------------
+
 // Erases what has been delivered, and postpones the next message if it has met an obstacle.
-void MessageDelivery::acknowledge(ProcessContext& context,
-                                  const std::optional<ServerAnswer>& obstacle) {
+void MessageDelivery::enter_acknowledging(ProcessContext& context,
+                                          const std::optional<ServerAnswer>& obstacle) {
   std::vector<TableOperation> operations;
   operations.reserve(delivered_ + 1);
   for (std::size_t index = 0; index < delivered_; ++index)
     operations.push_back(table::erase(rows_[index]));
   if (delivered_ == length_) end_ = End::drained;
+
   // The erasure of a suspect or a dead letter must not get lost. An instance is on another member
   // only for a while, so its erasure is saved at once too.
   if (!obstacle && marked_.empty() && !has_buried() && pid_.node() == context.node_name()) {
@@ -208,6 +230,7 @@ void MessageDelivery::acknowledge(ProcessContext& context,
                          else if (!is_abandoned()) concluded(own, answer);
                        });
   }
+
   const bool has_died = obstacle && obstacle->has_died;
   if (has_died) parts_.suspects.instance_died(context);
   // A later delivery may have added a mark, which this one must not overwrite.
@@ -215,6 +238,8 @@ void MessageDelivery::acknowledge(ProcessContext& context,
   if (has_died && !marked_.empty()) rows_ = std::exchange(marked_, {});
   if (has_died && lost::may_be_cause(obstacle->value))
     rows_[delivered_] = after_worker_death(rows_[delivered_]);
+
+  // A suspect that has killed nobody gets its rows back without this attempt's mark.
   for (std::size_t index = delivered_; index < marked_.size(); ++index)
     operations.push_back(table::update(rows_[index], rows_[index].due, rows_[index].body));
   if (obstacle) operations.push_back(postponement(context, *obstacle));

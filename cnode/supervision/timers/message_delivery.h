@@ -1,13 +1,22 @@
 // MessageDelivery: offers a batch of one sender's messages to their target, in their order. Then it
 // erases those that have been handled, and postpones or buries the first one that has not.
 //
-// The messages are confirmed by `has` at the sender, run under `next` at the target, and are erased
-// at the sender under `delivered`. So a transfer between busy servers takes two writes. If the
-// target has been passivated meanwhile, it is activated up to three more times before the messages
-// wait.
+// It is in one of these states, and waits there for one answer. Each has a section in the source.
 //
-// An unavailable target is tried again at least every 30 s. A message that has arrived can be
-// listed as pending for another half second, until its erasure is written.
+//   activating     for the target's instance, unless its pid is cached
+//   confirming     for a write at the sender, with the guard `has`, unless one is recent enough.
+//                  A suspect (suspects.h) first waits for its turn, and this write marks it.
+//   queued         for room in the target's window (target_windows.h). Then it confirms again.
+//   sending        for the answers to the whole batch, which runs under the guard `next`
+//   reactivating   for a target that was passivated meanwhile, up to three times. Then it sends.
+//   burying        after the last crash: for another confirmation, and then for the dead letter
+//   acknowledging  for the write that erases or postpones. An obstacle leads here from any state.
+//
+// Besides the invariants of delivery.h, the target has saved the first `delivered_` rows, and only
+// those are erased. The row after them is the only one that is postponed or buried.
+//
+// A transfer between busy servers takes two writes. An unavailable target is tried again at least
+// every 30 s. A message that has arrived can be listed as pending for another half second.
 #pragma once
 
 #include "supervision/timers/handler_delivery.h"
@@ -22,30 +31,34 @@ class MessageDelivery final : public HandlerDelivery {
 
  private:
   void attempt(ProcessContext&) override;
-  void bury_suspect(ProcessContext& context) override { begin_burial(context); }
+  void bury_suspect(ProcessContext& context) override { enter_burying(context); }
   void missed_turn(ProcessContext&) override;
   std::string subject() const override { return "a message to " + server_text(target()); }
 
   const Term& target() const { return rows_.front().queue.target(); }
   table::Next in_turn(ProcessContext&, std::size_t index) const;
-  void target_activated(ProcessContext&, const ServerAnswer&);
-  void offer(ProcessContext&, Duration confirmation_lasts);
+
+  void enter_activating(ProcessContext&);
+  void activated(ProcessContext&, const ServerAnswer&);
+  void enter_confirming(ProcessContext&, Duration confirmation_lasts);
   void got_room(ProcessContext&);
-  void send_batch(ProcessContext&);
+  void enter_sending(ProcessContext&);
   void batch_answered(ProcessContext&);
-  void target_reactivated(ProcessContext&, const ServerAnswer&);
-  void delivered(ProcessContext&);
-  void begin_burial(ProcessContext&);
-  void bury_message(ProcessContext&, const ServerAnswer&);
-  void message_buried(ProcessContext&, const ServerAnswer&);
-  void acknowledge(ProcessContext&, const std::optional<ServerAnswer>& obstacle);
+  void leave_sending(ProcessContext&);
+  void reactivated(ProcessContext&, const ServerAnswer&);
+  void enter_burying(ProcessContext&);
+  void burial_confirmed(ProcessContext&, const ServerAnswer&);
+  void buried(ProcessContext&, const ServerAnswer&);
+  void enter_acknowledging(ProcessContext&, const std::optional<ServerAnswer>& obstacle);
   table::Update postponement(ProcessContext&, const ServerAnswer& obstacle) const;
 
-  bool is_cached_pid_ = false;
+  std::size_t delivered_ = 0;
+  bool is_cached_pid_ = false;  // `target_pid_` may be stale, which is worth one more activation.
   int reactivations_ = 0;
+  // These three belong to the state `sending`.
   TargetWindows::Batch batch_;
   std::vector<ServerAnswer> answers_;  // by row
-  std::size_t unanswered_ = 0, delivered_ = 0;
+  std::size_t unanswered_ = 0;
 };
 
 }  // namespace supervisorring

@@ -1,19 +1,15 @@
 // The answers that several functions of the API have in common.
 #pragma once
 
-#include <functional>
 #include <variant>
 
 #include "otp/node/node.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
 #include "storage/interface/store.h"
+#include "supervision/supervisor/make_change.h"
 
 namespace supervisorring {
-
-using ApiResult = std::variant<Term, RpcError>;
-// It is called once, in the caller's process.
-using ApiAnswer = std::function<void(ProcessContext&, ApiResult)>;
 
 inline ApiAnswer to_done(RpcDone done) {
   return [done = std::move(done)](ProcessContext&, ApiResult answer) { done(std::move(answer)); };

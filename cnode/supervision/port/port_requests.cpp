@@ -76,7 +76,7 @@ void PortRequests::handle_change(ProcessContext& context, const Term& id, const 
   // Then a predecessor has asked before, and the change may have been made.
   const bool again = beam_.kept(sent_key(id)) != nullptr;
   const auto attempt = [=, this](ProcessContext& in, const std::vector<Term>& given,
-                                 ChangeAnswer then) {
+                                 ApiAnswer then) {
     try_change(in, {id, given[0], tuple(function, given[1]), noting_loss(id, std::move(then))});
   };
   const auto done = [=, this](const std::variant<Term, RpcError>& result) {
@@ -89,7 +89,7 @@ void PortRequests::handle_change(ProcessContext& context, const Term& id, const 
                                                           done);
 }
 
-ChangeAnswer PortRequests::noting_loss(const Term& id, ChangeAnswer then) {
+ApiAnswer PortRequests::noting_loss(const Term& id, ApiAnswer then) {
   const Term key = sent_key(id);
   return [this, key, in_doubt = beam_.kept(key) != nullptr, then = std::move(then)](
              ProcessContext& in, const std::variant<Term, RpcError>& result) {

@@ -39,14 +39,14 @@ class PortRequests {
  private:
   struct Attempt {
     Term id, sup, request;  // `id`: of what the application has asked
-    ChangeAnswer then;
+    ApiAnswer then;
   };
 
   // Tells no handler: the application does that, in the caller's process.
   void handle_change(ProcessContext&, const Term& id, const Term& function, const Term& arguments);
   void try_change(ProcessContext&, const Attempt&);
   // Before a change is repeated, the recovery state notes whether it may have been made already.
-  ChangeAnswer noting_loss(const Term& id, ChangeAnswer then);
+  ApiAnswer noting_loss(const Term& id, ApiAnswer then);
   // The local supervisor gets the request's id. By it a successor's knows what was begun before.
   void change_here(ProcessContext&, const Attempt&, const SharedSpec& started);
   // Notes the owner in the estate first, so that a successor asks the same member again.

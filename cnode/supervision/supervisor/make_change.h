@@ -8,9 +8,11 @@
 
 namespace supervisorring {
 
-using ChangeAnswer = std::function<void(ProcessContext&, std::variant<Term, RpcError>)>;
+using ApiResult = std::variant<Term, RpcError>;
+// It is called once, in the caller's process.
+using ApiAnswer = std::function<void(ProcessContext&, ApiResult)>;
 using Change =
-    std::function<void(ProcessContext&, const std::vector<Term>& arguments, ChangeAnswer then)>;
+    std::function<void(ProcessContext&, const std::vector<Term>& arguments, ApiAnswer then)>;
 
 // The function of the API that has `change` make it, and make it again as long as the member that
 // was to do it is gone. `name`: start_child, terminate_child, delete_child or restart_child.

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "otp/term/big_endian.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring::row_format {
@@ -39,8 +40,7 @@ Result<std::string> name_of(const RowKey& row) {
                  to_text(row.key, 100)};
 
   std::string whole = *name + kIntegerKeyTag;
-  const std::uint64_t ordered = static_cast<std::uint64_t>(row.key.to_int64()) ^ kKeySignBit;
-  for (int shift = 56; shift >= 0; shift -= 8) whole += static_cast<char>(ordered >> shift);
+  detail::put64(whole, static_cast<std::uint64_t>(row.key.to_int64()) ^ kKeySignBit);
   return whole;
 }
 
@@ -55,8 +55,7 @@ std::optional<RowKey> key_in(std::string_view name) {
   if (tag == kBinaryKeyTag) return RowKey{collection, binary(std::string(key))};
   if (tag != kIntegerKeyTag || key.size() != sizeof(std::uint64_t)) return std::nullopt;
 
-  std::uint64_t ordered = 0;
-  for (const char byte : key) ordered = ordered << 8 | static_cast<unsigned char>(byte);
+  const std::uint64_t ordered = detail::get64(key, 0);
   return RowKey{collection, integer(static_cast<std::int64_t>(ordered ^ kKeySignBit))};
 }
 

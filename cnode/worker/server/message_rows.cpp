@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "otp/term/big_endian.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {
@@ -75,6 +76,16 @@ std::optional<RowKind> kind_of_row(std::string_view name) {
   return std::nullopt;
 }
 
+std::string numbered_row(char kind, std::uint64_t number) {
+  Bytes name(1, kind);
+  detail::put64(name, number);
+  return name;
+}
+
+std::uint64_t number_of_row(std::string_view name) {
+  return detail::get_big_endian(name, 1, name.size() - 1);
+}
+
 RowQueue::RowQueue(Term queue) : term_(std::move(queue)), kind_(kind_of_queue(term_)) {}
 
 RowQueue::RowQueue(const ReceiptKey& key)
@@ -86,11 +97,9 @@ MessageRow MessageRow::decode(const store::SideRow& side_row) {
   const Term& content = *decoded;
   expect_of_row(content.is_tuple(4) && content[0] == integer(kMessageRowFormat),
                 "a row of format 1", content);
-  std::uint64_t number = 0;
-  for (const char byte : BytesView(side_row.name).substr(1))
-    number = number << 8 | static_cast<unsigned char>(byte);
-  return checked_row(RowQueue(content[1]), static_cast<std::int64_t>(number), content[2],
-                     static_cast<WallMs>(side_row.due), content[3]);
+  const auto number = static_cast<std::int64_t>(number_of_row(side_row.name));
+  return checked_row(RowQueue(content[1]), number, content[2], static_cast<WallMs>(side_row.due),
+                     content[3]);
 }
 
 MessageRow MessageRow::from_listing(RowQueue queue, const Term& listed) {
@@ -109,9 +118,7 @@ store::SideRow MessageRow::encode() const {
 }
 
 std::string MessageRow::name() const {
-  Bytes bytes(1, static_cast<char>(queue.kind()));
-  for (int shift = 56; shift >= 0; shift -= 8) bytes.push_back(static_cast<char>(number >> shift));
-  return bytes;
+  return numbered_row(static_cast<char>(queue.kind()), static_cast<std::uint64_t>(number));
 }
 
 RowNotes RowNotes::in(const Term& body) {

@@ -16,6 +16,9 @@ namespace supervisorring {
 enum class RowKind : char { timer = 't', message = 'm', receipt = 'i', dead = 'd' };
 // Returns nullopt for the rows of other users of the store.
 std::optional<RowKind> kind_of_row(std::string_view name);
+// The name of such a row, or of a saved reply, is a letter and a number.
+std::string numbered_row(char kind, std::uint64_t number);
+std::uint64_t number_of_row(std::string_view name);
 
 // A receipt covers the messages that one instance of a sender has made.
 struct ReceiptKey {

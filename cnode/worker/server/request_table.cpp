@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "supervisorring/external_format.h"
+#include "worker/server/message_rows.h"
 
 namespace supervisorring {
 namespace {
@@ -27,21 +28,13 @@ struct ReplyRow {
   std::uint64_t number = 0;
 
   static bool is_one(const store::SideRow& row) { return row.name.starts_with('r'); }
-  static std::string name_of(std::uint64_t number) {
-    std::string name = "r";
-    for (int shift = 56; shift >= 0; shift -= 8) name.push_back(static_cast<char>(number >> shift));
-    return name;
-  }
+  static std::string name_of(std::uint64_t number) { return numbered_row('r', number); }
 
   // Returns nullopt if its bytes are no term, and throws BadTerm if they are another one.
   static std::optional<ReplyRow> decode(const store::SideRow& row) {
     const Result<Term> content = decode_whole(row.bytes);
     if (!content) return std::nullopt;
-
-    ReplyRow reply{(*content)[0], RequestEntry::from((*content)[1])};
-    for (const char byte : BytesView(row.name).substr(1))
-      reply.number = reply.number << 8 | static_cast<unsigned char>(byte);
-    return reply;
+    return ReplyRow{(*content)[0], RequestEntry::from((*content)[1]), number_of_row(row.name)};
   }
   // A reply needs nobody to wake up for it, so its row has no due time.
   store::SideRow encode() const {

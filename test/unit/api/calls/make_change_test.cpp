@@ -51,7 +51,7 @@ TEST_F(ChangeOfAChild, ARepeatThatWaitsForTheStoreEndsNoOtherProcess) {
   };
   Term peer, peer_afterwards, said;
   int attempts = 0;
-  const auto change = [&](ProcessContext& in, const std::vector<Term>&, const ChangeAnswer& then) {
+  const auto change = [&](ProcessContext& in, const std::vector<Term>&, const ApiAnswer& then) {
     if (++attempts == 1) then(in, tuple(atom("error"), atom("noconnection")));
     else in.run_in(peer, [then](ProcessContext& store) { then(store, atom("ok")); });
   };

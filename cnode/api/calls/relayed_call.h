@@ -6,8 +6,8 @@
 // grammar.
 #pragma once
 
-#include <cstdint>
 #include <optional>
+#include <variant>
 
 #include "otp/node/node.h"
 #include "placement/owners/supervisors.h"
@@ -20,23 +20,29 @@ void define_relay(Node&, const Supervisors&);
 void relay_call(ProcessContext&, const Term& owner, const Term& child, const Term& request,
                 Duration timeout, CallContinuation then);
 
-// What the result of relay_call() means.
-struct RelayOutcome {
-  enum class Kind : std::uint8_t {
-    called,       // `answer` is what a call of the instance would have given.
-    not_started,  // The server cannot start, and `answer` has the reason.
-    unsent,       // The caller has to find the instance itself.
-  };
+namespace relay {
+
+// The owner has called that instance. A caller learns the instance only from a reply.
+struct Called {
   struct Instance {
     Term pid;
-    bool needs_ticket;  // of its member's gate
+    bool needs_ticket = false;  // of its member's gate
   };
-
-  Kind kind = Kind::unsent;
-  CallResult answer = {};
-  std::optional<Instance> replied = {};
-
-  static RelayOutcome of(const CallResult&);
+  CallResult answer;  // as if the caller had called it
+  std::optional<Instance> instance = {};
 };
+// The server cannot start.
+struct NotStarted {
+  Term reason;
+};
+// The caller has to find the instance itself.
+struct Unsent {
+  bool is_worth_asking_again = false;  // Otherwise this member does not have the server.
+};
+using Outcome = std::variant<Called, NotStarted, Unsent>;
 
+// Reads the result of relay_call().
+Outcome outcome_of(const CallResult&);
+
+}  // namespace relay
 }  // namespace supervisorring

@@ -137,16 +137,17 @@ class RemoteCall final : public AtHost {
     member_ = owner;
     relay_call(context, owner, child(), request_->next_message(), patience(context),
                [this](ProcessContext& own, const CallResult& result) {
-                 const RelayOutcome outcome = RelayOutcome::of(result);
-                 if (outcome.kind == RelayOutcome::Kind::not_started)
-                   return fail(own, outcome.answer.value);
-                 if (outcome.kind == RelayOutcome::Kind::unsent) {
+                 const relay::Outcome outcome = relay::outcome_of(result);
+                 if (const auto* failure = std::get_if<relay::NotStarted>(&outcome))
+                   return fail(own, failure->reason);
+                 if (std::holds_alternative<relay::Unsent>(outcome)) {
                    request_->undelivered();
                    return find_and_call(own);
                  }
-                 if (const auto& instance = outcome.replied)
+                 const auto& [answer, instance] = std::get<relay::Called>(outcome);
+                 if (instance)
                    remote_.learn_place(child(), {instance->pid, instance->needs_ticket});
-                 answered(own, outcome.answer);
+                 answered(own, answer);
                });
   }
 

@@ -51,14 +51,16 @@ class RoutedServerCall final : public RetriedCall {
 
   void relay(ProcessContext& context, const Term& owner) {
     const auto relayed = [this, owner](ProcessContext& own, const CallResult& result) {
-      const RelayOutcome outcome = RelayOutcome::of(result);
-      if (outcome.kind == RelayOutcome::Kind::not_started) return fail(own, outcome.answer.value);
-      if (outcome.kind == RelayOutcome::Kind::unsent) {
+      const relay::Outcome outcome = relay::outcome_of(result);
+      if (const auto* failure = std::get_if<relay::NotStarted>(&outcome))
+        return fail(own, failure->reason);
+      if (std::holds_alternative<relay::Unsent>(outcome)) {
         request_->undelivered();
         return activate(own, owner);
       }
-      if (outcome.replied) recent().add(arguments_[1], outcome.replied->pid, own.time().now);
-      answered(own, outcome.answer);
+      const auto& [answer, instance] = std::get<relay::Called>(outcome);
+      if (instance) recent().add(arguments_[1], instance->pid, own.time().now);
+      answered(own, answer);
     };
     relay_call(context, owner, tuple(arguments_[0], arguments_[1]), request_->next_message(),
                left(context), calls().guard(context, owner, relayed));

@@ -1,5 +1,7 @@
 #include "api/data/backup.h"
 
+#include <array>
+
 #include "api/data/backup_steps.h"
 #include "api/data/delivery_pause.h"
 #include "api/data/message_requests.h"
@@ -14,6 +16,21 @@
 namespace supervisorring {
 namespace {
 
+// Returns the elements that follow the tag of a tuple, so that they get names. REQUIRES: it has N.
+template <std::size_t N>
+std::array<Term, N> fields_of(const Term& tagged) {
+  std::array<Term, N> fields;
+  for (std::size_t index = 0; index < N; ++index) fields.at(index) = tagged[index + 1];
+  return fields;
+}
+
+// Returns the argument of {Tag, Argument}, or [] for any other term.
+Term argument_of(const Term& term) { return term.is_tuple(2) ? term[1] : Term(); }
+
+// REQUIRES: the request is {Tag, Supervisor, Id}.
+ChildKey child_in(const Term& request) { return {request[1], request[2]}; }
+
+RpcError bad_argument() { return {atom("error"), atom("badarg")}; }
 Term not_done(const std::string& text) { return error_answer(Term::binary(text)); }
 
 TermAnswer to_operator(const RpcDone& done) {
@@ -28,7 +45,7 @@ Term try_again(const std::string& why) { return tuple(atom("wait"), Term::binary
 Term snapshot_answer(const StoreResult& opened, const char* kind) {
   if (opened.is_temporary()) return try_again("the store answers " + to_text(opened.reason()));
   const Term answer = opened.to_term();
-  return answer.is_tagged("ok", 2) ? tuple(answer[0], answer[1], atom(kind)) : answer;
+  return answer.is_tagged("ok", 2) ? tuple(atom("ok"), argument_of(answer), atom(kind)) : answer;
 }
 
 // While no member acknowledges a write, a barrier brings all on which any other can depend.
@@ -126,12 +143,12 @@ void take_restore_step(ProcessContext& context, BackupSteps& steps, const Term& 
     return ask(BackupStep::start, kNoArgument, " is still starting children");
   if (name.is_atom("quiet"))
     return ask(BackupStep::quiet, kNoArgument, " is still handling a timer or message");
-  if (name.is_tagged("settle", 2) && name[1].is_int64())
-    return ask(BackupStep::settle, name[1], " may still run children with old states");
+  if (const Term view = argument_of(name); name.is_tagged("settle", 2) && view.is_int64())
+    return ask(BackupStep::settle, view, " may still run children with old states");
   if (name.is_tagged("stop_servers", 2))
-    return ask(BackupStep::stop_servers, name[1], " does not answer");
+    return ask(BackupStep::stop_servers, argument_of(name), " does not answer");
   if (name.is_atom("resume")) return end_restore(context, steps, done);
-  done(RpcError{atom("error"), atom("badarg")});
+  done(bad_argument());
 }
 
 // The epoch at the end is also above those that the members may be giving out in their views.
@@ -140,10 +157,13 @@ void export_pieces(ProcessContext& context, const BackupParts& parts, const Term
   parts.stores.store.exports().export_page(
       context, cursor, [parts, then](ProcessContext& in, const StoreResult& result) {
         const Term page = result.to_term();
-        if (!result || !page[2].is_tagged("done", 2)) return then(in, page);
+        if (!result) return then(in, page);
+        const auto [pieces, next, count, total] = fields_of<4>(page);
+        if (!next.is_tagged("done", 2)) return then(in, page);
+
         const Epoch epoch =
-            std::max(Epoch{page[2][1].to_int64()}, first_epoch(parts.views.promised() + 1));
-        then(in, tuple(page[0], page[1], tuple(atom("done"), to_term(epoch)), page[3], page[4]));
+            std::max(Epoch{argument_of(next).to_int64()}, first_epoch(parts.views.promised() + 1));
+        then(in, tuple(atom("ok"), pieces, tuple(atom("done"), to_term(epoch)), count, total));
       });
 }
 
@@ -157,11 +177,11 @@ void export_records(ProcessContext& context, const BackupParts& parts, const Ter
                     const std::shared_ptr<JoinedPage>& joined, const RpcDone& done) {
   export_pieces(context, parts, cursor, [=](ProcessContext& in, const Term& page) {
     if (!page.is_tagged("ok", 5)) return done(page);
-    const Term &entries = page[1], &next = page[2];
-    if (const auto error = joined->joiner.join(entries, joined->records))
+    const auto [pieces, next, count, total] = fields_of<4>(page);
+    if (const auto error = joined->joiner.join(pieces, joined->records))
       return done(not_done(error->text));
     if (joined->joiner.is_amid_record()) return export_records(in, parts, next, joined, done);
-    done(tuple(page[0], Term::list(std::move(joined->records)), next, page[3], page[4]));
+    done(tuple(atom("ok"), Term::list(std::move(joined->records)), next, count, total));
   });
 }
 
@@ -205,8 +225,8 @@ void import_rest(ProcessContext& context, const BackupParts& parts,
 
 void import_records(ProcessContext& context, BackupSteps& steps, const Term& request,
                     const RpcDone& done) {
-  const Term &name = request[0], &terms = request[1];
-  const Imports::Overwrite overwrite{request[2].is_atom("true")};
+  const auto [terms, overwrite] = fields_of<2>(request);
+  if (!terms.is_proper_list()) return done(bad_argument());
   const BackupParts& parts = steps.parts();
   if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
   std::vector<BackupRecord> records;
@@ -215,17 +235,18 @@ void import_records(ProcessContext& context, BackupSteps& steps, const Term& req
     if (!record) return done(not_done(record.error()));
     records.push_back(std::move(record).value());
   }
-  PageImport page{std::move(records), overwrite, done, parts.pause.is_set(),
-                  name.is_atom("import_listing")};
+  PageImport page{std::move(records), Imports::Overwrite{overwrite.is_atom("true")}, done,
+                  parts.pause.is_set(), request.is_tagged("import_listing", 3)};
   import_rest(context, parts, std::make_shared<PageImport>(std::move(page)));
 }
 
 void begin_import(ProcessContext& context, const BackupParts& parts, const Term& request,
                   const RpcDone& done) {
   if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
-  const Imports::ImportId id{request[1].as_int64().value_or(0)};
-  const Result<BackupRecord> state = read_backup_record(request[2]);
-  const Imports::Overwrite overwrite{request[3].is_atom("true")};
+  const auto [number, record, overwrites] = fields_of<3>(request);
+  const Imports::ImportId id{number.as_int64().value_or(0)};
+  const Result<BackupRecord> state = read_backup_record(record);
+  const Imports::Overwrite overwrite{overwrites.is_atom("true")};
 
   if (!state) return done(not_done(state.error()));
   if (state->kind != BackupRecord::Kind::state || !state->side_rows.empty())
@@ -236,8 +257,9 @@ void begin_import(ProcessContext& context, const BackupParts& parts, const Term&
 
 void import_rows(ProcessContext& context, const BackupParts& parts, const Term& request,
                  const RpcDone& done) {
-  const Imports::ImportId id{request[1].as_int64().value_or(0)};
-  const Result<store::RowsPage> page = read_rows_piece(request[2]);
+  const auto [number, piece] = fields_of<2>(request);
+  const Imports::ImportId id{number.as_int64().value_or(0)};
+  const Result<store::RowsPage> page = read_rows_piece(piece);
   if (!page) return done(not_done(page.error()));
   parts.stores.store.imports().import_rows(context, id, *page, answer_as_term(to_operator(done)));
 }
@@ -248,14 +270,16 @@ void erase_states(ProcessContext& context, const BackupParts& parts, const Term&
   PageImport page{{}, Imports::Overwrite::yes, done, true};
   for (const Term& key : keys.elements()) {
     if (!stored_key(key)) return done(not_done("expected a key, got " + to_text(key, 200)));
-    page.records.push_back(
-        {BackupRecord::Kind::no_state, {key[0], key[1]}, key.is_tuple(3) ? key[2] : Term(), {}});
+    const Term &supervisor = key[0], &id = key[1], part = key.is_tuple(3) ? key[2] : Term();
+    page.records.push_back({BackupRecord::Kind::no_state, {supervisor, id}, part, {}});
   }
   import_rest(context, parts, std::make_shared<PageImport>(std::move(page)));
 }
 
-void delete_unowned(ProcessContext& context, const BackupParts& parts, const Term& supervisor,
-                    const Term& ids, const RpcDone& done) {
+void delete_unowned(ProcessContext& context, const BackupParts& parts, const Term& request,
+                    const RpcDone& done) {
+  const auto [supervisor, ids] = fields_of<2>(request);
+  if (!ids.is_proper_list()) return done(bad_argument());
   if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
   if (!parts.unowned.is_unowned(supervisor)) return done(atom("runs"));
   if (!parts.views.is_active()) return done(try_again("the view is changing"));
@@ -278,16 +302,16 @@ void change_pause(ProcessContext& context, const BackupParts& parts, const Term&
   if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
   if (change.is_atom("pause")) parts.pause.set(context, answer_as_term(to_operator(done)));
   else if (change.is_atom("resume")) parts.pause.clear(context, answer_as_term(to_operator(done)));
-  else done(RpcError{atom("error"), atom("badarg")});
+  else done(bad_argument());
 }
 
 void read_state(ProcessContext& context, const BackupParts& parts, const Term& request,
                 const RpcDone& done) {
   const StoreProxy proxy{parts.supervisors, parts.views, parts.stores};
-  if (proxy.ask(context, request[1], "store", {request}, to_operator(done))) return;
-  const store::WithLazyRows with_lazy{request[0].is_atom("read_with_rows")};
-  parts.stores.store.read(context, {request[1], request[2]}, with_lazy,
-                          answer_as_term(to_operator(done)));
+  const ChildKey child = child_in(request);
+  if (proxy.ask(context, child.supervisor, "store", {request}, to_operator(done))) return;
+  const store::WithLazyRows with_lazy{request.is_tagged("read_with_rows", 3)};
+  parts.stores.store.read(context, child, with_lazy, answer_as_term(to_operator(done)));
 }
 
 Term remove_by_force(ProcessContext& context, const BackupParts& parts, const Term& node) {
@@ -301,35 +325,35 @@ Term remove_by_force(ProcessContext& context, const BackupParts& parts, const Te
 void serve_store_request(ProcessContext& context, BackupSteps& steps, const Term& request,
                          const RpcDone& done) {
   const BackupParts& parts = steps.parts();
+  const Term argument = argument_of(request);
   if (request.is_tagged("snapshot", 2))
-    return open_snapshot(context, steps, request[1].is_atom("true"), done);
-  if (request.is_tagged("restore", 2)) return take_restore_step(context, steps, request[1], done);
+    return open_snapshot(context, steps, argument.is_atom("true"), done);
+  if (request.is_tagged("restore", 2)) return take_restore_step(context, steps, argument, done);
   if (request.is_tagged("export", 2))
-    return export_records(context, parts, request[1], std::make_shared<JoinedPage>(), done);
+    return export_records(context, parts, argument, std::make_shared<JoinedPage>(), done);
   if (request.is_tagged("export_pieces", 2))
-    return export_pieces(context, parts, request[1], to_operator(done));
+    return export_pieces(context, parts, argument, to_operator(done));
   if (request.is_tagged("snapshot", 3))
-    return parts.stores.store.exports().open_state(context, {request[1], request[2]},
+    return parts.stores.store.exports().open_state(context, child_in(request),
                                                    answer_as_term(to_operator(done)));
   if (request.is_tagged("begin_import", 4)) return begin_import(context, parts, request, done);
   if (request.is_tagged("import_rows", 3)) return import_rows(context, parts, request, done);
-  if (request.is_tagged("reserve", 2)) return reserve_epochs(context, parts, request[1], done);
-  if ((request.is_tagged("import", 3) || request.is_tagged("import_listing", 3)) &&
-      request[1].is_proper_list())
+  if (request.is_tagged("reserve", 2)) return reserve_epochs(context, parts, argument, done);
+  if (request.is_tagged("import", 3) || request.is_tagged("import_listing", 3))
     return import_records(context, steps, request, done);
-  if (request.is_tagged("erase", 2) && request[1].is_proper_list())
-    return erase_states(context, parts, request[1], done);
-  if (request.is_tagged("deliveries", 2)) return change_pause(context, parts, request[1], done);
+  if (request.is_tagged("erase", 2) && argument.is_proper_list())
+    return erase_states(context, parts, argument, done);
+  if (request.is_tagged("deliveries", 2)) return change_pause(context, parts, argument, done);
   if (request.is_tagged("read", 3) || request.is_tagged("read_with_rows", 3))
     return read_state(context, parts, request, done);
   if (request.is_tagged("delete", 3))
-    return parts.unowned.remove(context, {request[1], request[2]},
-                                answer_as_term(to_operator(done)));
-  if (request.is_tagged("delete_all", 3) && request[2].is_proper_list())
-    return delete_unowned(context, parts, request[1], request[2], done);
-  if (request.is_tagged("messages", 3))
+    return parts.unowned.remove(context, child_in(request), answer_as_term(to_operator(done)));
+  if (request.is_tagged("delete_all", 3)) return delete_unowned(context, parts, request, done);
+  if (request.is_tagged("messages", 3)) {
+    const auto [supervisor, command] = fields_of<2>(request);
     return serve_message_request(context, {parts.dispatcher, parts.stores.store, parts.unowned},
-                                 request[1], request[2], done);
+                                 supervisor, command, done);
+  }
   if (request.is_atom("backed_up")) {
     steps.note_backup(std::chrono::floor<std::chrono::seconds>(context.time().wall));
     return done(atom("ok"));
@@ -338,8 +362,8 @@ void serve_store_request(ProcessContext& context, BackupSteps& steps, const Term
     parts.views.renew(context);
     return done(atom("ok"));
   }
-  if (request.is_tagged("remove", 2)) return done(remove_by_force(context, parts, request[1]));
-  done(RpcError{atom("error"), atom("badarg")});
+  if (request.is_tagged("remove", 2)) return done(remove_by_force(context, parts, argument));
+  done(bad_argument());
 }
 
 }  // namespace

@@ -14,9 +14,7 @@ defmodule Chaos.Crashes.Driver do
   @requests %{call: :fault, offload: :fault_in_offload, thread: :fault_in_thread}
 
   def main do
-    plan = "plan" |> File.read!() |> :erlang.binary_to_term() |> Map.put(:began, Journal.now())
-    Journal.record(:plan, plan: plan)
-    :rand.seed(:exsss, plan.seed)
+    plan = Chaos.Driver.begin()
     System.put_env("CHAOS_CLASS", "#{plan.layout}")
     Network.create(plan.residents ++ plan.c_nodes)
     App.compile(plan.build.checkout)
@@ -34,7 +32,7 @@ defmodule Chaos.Crashes.Driver do
       demand(round, "the port programs stay", programs(plan), &(&1 == programs))
     end
   catch
-    :stalled -> for m <- [:e, :f, :g, :u], Cluster.running?(m), do: Chaos.Driver.save_status(m)
+    :stalled -> Chaos.Driver.save_statuses()
   end
 
   defp choose_victim(plan, round) do

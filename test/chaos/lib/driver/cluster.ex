@@ -11,8 +11,8 @@ defmodule Chaos.Cluster do
 
     command =
       if Member.beam?(member),
-        do: beam(plan, member, build, join),
-        else: c_node(plan, member, build, join)
+        do: general_beam(plan, member, build, join),
+        else: general_c_node(plan, member, build, join)
 
     Machine.set(member, is_volatile: if(plan[:scenarios], do: 1, else: 0))
     launch(plan, member, command)
@@ -49,31 +49,40 @@ defmodule Chaos.Cluster do
     with {_output, 0} <- System.cmd(program, arguments, stderr_to_stdout: true), do: :ok
   end
 
-  def code_paths(build) do
-    [
-      "#{build.checkout}/_build/default/lib/supervisorring/ebin",
-      "#{:code.lib_dir(:elixir)}/ebin",
-      Path.dirname(:code.which(__MODULE__))
-    ]
+  @doc "Returns what a BEAM needs to run the test's modules with the libraries in these folders."
+  def code_paths(libraries, modules \\ Path.dirname(:code.which(__MODULE__))),
+    do: libraries ++ ["#{:code.lib_dir(:elixir)}/ebin", modules]
+
+  def ebin(build), do: "#{build.checkout}/_build/default/lib/supervisorring/ebin"
+
+  @doc "Returns the command of a BEAM that calls `app.boot/0`, which finds `boot` in a file."
+  def beam(member, app, boot, paths, flags \\ "") do
+    File.write!("data/#{member}.boot", :erlang.term_to_binary(boot))
+    File.touch!("dns/#{Member.node_name(member)}")
+
+    ~w(erl -noinput -name #{Member.node_name(member)} -start_epmd false +S 2 +SDio 2
+       #{flags} -s #{app} boot -pz) ++ paths
   end
 
-  defp beam(plan, member, build, join) do
+  @doc "Returns the command of a C node with the policy, which the flags of its class follow."
+  def c_node(member, build, policy) do
+    ["#{build.checkout}/priv/ringnode", "run", "--workers", build.workers] ++
+      ~w(--name #{Member.node_name(member)} --data-dir data/#{member}
+         --partitions #{String.replace("#{policy}", "_", "-")})
+  end
+
+  defp general_beam(plan, member, build, join) do
     settings =
       if plan.connected,
         do: Readme.settings(build.checkout),
         else: [join: join, partitions: plan.policy]
 
-    File.write!("data/#{member}.boot", :erlang.term_to_binary({plan, plan[:settings] || settings}))
-    File.touch!("dns/#{Member.node_name(member)}")
-
     # By default OTP's global answers a cut by also disconnecting the members of one side.
     kernel = if plan.otp_defaults, do: "", else: "-kernel prevent_overlapping_partitions false"
-
-    ~w(erl -noinput -name #{Member.node_name(member)} -start_epmd false +S 2 +SDio 2
-       #{kernel} -s Elixir.Chaos.App boot -pz) ++ code_paths(build)
+    beam(member, Chaos.App, {plan, plan[:settings] || settings}, code_paths([ebin(build)]), kernel)
   end
 
-  defp c_node(plan, member, build, join) do
+  defp general_c_node(plan, member, build, join) do
     supervisors =
       for child <- plan.children,
           Chaos.Child.runs_on?(child, member),
@@ -83,11 +92,7 @@ defmodule Chaos.Cluster do
       Enum.uniq(supervisors ++ Archive.supervisors(plan)) ++
         Bank.supervisors(plan) ++ Pulses.supervisors(plan)
 
-    policy = String.replace("#{plan.policy}", "_", "-")
-
-    ["CHAOS_CALLER=#{Enum.min(join)}", "#{build.checkout}/priv/ringnode", "run"] ++
-      ~w(--name #{Member.node_name(member)} --data-dir data/#{member} --partitions #{policy}) ++
-      ["--workers", build.workers] ++
+    ["CHAOS_CALLER=#{Enum.min(join)}" | c_node(member, build, plan.policy)] ++
       if(plan.store == :postgres, do: ["--store", Database.store(plan, member)], else: []) ++
       sync_flags(plan.sync) ++
       Enum.flat_map(join, &["--join", "#{&1}"]) ++

@@ -6,10 +6,16 @@ defmodule Chaos.Driver do
   alias Chaos.{Archive, Await, BadChildren, Child, Cluster, Database, Disk, Event, Journal, Load}
   alias Chaos.{Backup, BadParties, LastingFaults, MachineFaults, Member, Network, Pulses, Round}
 
-  def main do
+  @doc "Reads and records the plan of the run. The driver of every class begins with this."
+  def begin do
     plan = "plan" |> File.read!() |> :erlang.binary_to_term() |> Map.put(:began, Journal.now())
     :rand.seed(:exsss, plan.seed)
     Journal.record(:plan, plan: plan)
+    plan
+  end
+
+  def main do
+    plan = begin()
     System.put_env("CHAOS_C_NODES_FIRST", "#{plan[:c_nodes_first]}")
     everyone = plan.members ++ Enum.flat_map(plan.rounds, &Round.newcomers/1)
     hung = Enum.flat_map(plan.rounds, &Round.targets(&1, [:hang_client]))
@@ -37,7 +43,7 @@ defmodule Chaos.Driver do
       Chaos.Bank.audit(plan, first)
       Journal.record(:finished, [])
     catch
-      :stalled -> Enum.each(everyone, &save_status/1)
+      :stalled -> save_statuses()
     end
 
     Journal.record(:end, [])
@@ -178,7 +184,10 @@ defmodule Chaos.Driver do
     end
   end
 
-  def save_status(member) do
-    File.write!("#{member}.status", inspect(Cluster.status(member), pretty: true, limit: :infinity))
+  def save_statuses do
+    for member <- Member.names(), Cluster.running?(member) do
+      status = inspect(Cluster.status(member), pretty: true, limit: :infinity)
+      File.write!("#{member}.status", status)
+    end
   end
 end

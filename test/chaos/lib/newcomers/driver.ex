@@ -11,8 +11,7 @@ defmodule Chaos.Newcomers.Driver do
   @refusal_us 4_000_000
 
   def main do
-    plan = "plan" |> File.read!() |> :erlang.binary_to_term() |> Map.put(:began, Journal.now())
-    Journal.record(:plan, plan: plan)
+    plan = Chaos.Driver.begin()
     Network.create(Plan.members(plan))
     App.compile(plan.build.checkout)
     if plan.store == :postgres, do: Database.start()
@@ -23,7 +22,7 @@ defmodule Chaos.Newcomers.Driver do
     Journal.record(:rounds_end, [])
     Releases.play(plan)
   catch
-    :stalled -> for m <- Member.names(), Cluster.running?(m), do: Chaos.Driver.save_status(m)
+    :stalled -> Chaos.Driver.save_statuses()
   end
 
   defp play(plan, round, base) do

@@ -21,18 +21,8 @@ defmodule Chaos.Newcomers.Nodes do
     settings = [data_dir: "data/#{member}"] ++ store(plan, member) ++ configuration(plan)
     settings = apply_mistake(settings, mistake)
     supervisors = Map.get(plan, :supervisors, [{Counters, App.ids()}])
-    File.write!("data/#{member}.boot", :erlang.term_to_binary({settings, supervisors}))
-    File.touch!("dns/#{Member.node_name(member)}")
-
-    paths = [
-      "ebin",
-      "#{plan.build.checkout}/_build/default/lib/supervisorring/ebin",
-      "#{:code.lib_dir(:elixir)}/ebin",
-      modules
-    ]
-
-    ~w(erl -noinput -name #{Member.node_name(member)} -start_epmd false +S 2 +SDio 2
-       -s #{App} boot -pz) ++ paths
+    paths = Cluster.code_paths(["ebin", Cluster.ebin(plan.build)], modules)
+    Cluster.beam(member, App, {settings, supervisors}, paths)
   end
 
   defp modules, do: Path.dirname(:code.which(App))

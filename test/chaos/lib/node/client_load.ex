@@ -3,7 +3,7 @@ defmodule Chaos.ClientLoad do
   The callers that are no members: an Elixir client and two C++ clients, which reach all members.
   Each makes two casts and a third request, again and again, for `Chaos.Check.Order`.
   """
-  alias Chaos.{Clients, Journal, Ledger, Member}
+  alias Chaos.{Clients, Cluster, Journal, Ledger, Member}
 
   @gap_ms 100
 
@@ -11,7 +11,7 @@ defmodule Chaos.ClientLoad do
   @spec start(map(), [atom()]) :: :ok
   def start(plan, members) do
     driver = self()
-    paths = Chaos.Cluster.code_paths(plan.build)
+    paths = Cluster.code_paths([Cluster.ebin(plan.build)])
 
     args =
       ~w(-noinput +S 1 -name client@127.0.0.1 -dist_listen false -start_epmd false -pz) ++

@@ -10,9 +10,7 @@ defmodule Chaos.Supervisor.Driver do
   @settle_ms 40_000
 
   def main do
-    plan = "plan" |> File.read!() |> :erlang.binary_to_term() |> Map.put(:began, Journal.now())
-    :rand.seed(:exsss, plan.seed)
-    Journal.record(:plan, plan: plan)
+    plan = Chaos.Driver.begin()
     Network.create(~w(a b c e f g x)a)
     Chaos.HealthSamples.start(~w(a b c e f g x)a)
     File.mkdir!("list")
@@ -22,7 +20,7 @@ defmodule Chaos.Supervisor.Driver do
     # The ring that the last round leaves has to serve requests too.
     plan.rounds |> Enum.reduce(boot(plan), &play/2) |> step([], & &1)
   catch
-    :stalled -> for m <- Member.names(), Cluster.running?(m), do: Chaos.Driver.save_status(m)
+    :stalled -> Chaos.Driver.save_statuses()
   end
 
   defp boot(plan) do

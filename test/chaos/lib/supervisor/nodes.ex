@@ -88,27 +88,21 @@ defmodule Chaos.Supervisor.Nodes do
 
     workers = if plan.beside_beam and member in [:b, :f], do: [plan.build.workers], else: []
     settings = [data_dir: "data/#{member}", workers: workers] ++ joining
-    File.write!("data/#{member}.boot", :erlang.term_to_binary({plan, release, settings}))
-    File.touch!("dns/#{Member.node_name(member)}")
 
     libraries =
       if release.legacy,
         do: String.split(System.fetch_env!("LEGACY_EBINS"), ":"),
-        else: ["#{plan.build.checkout}/_build/default/lib/supervisorring/ebin"]
+        else: [Cluster.ebin(plan.build)]
 
-    ~w(erl -noinput -name #{Member.node_name(member)} -start_epmd false +S 2 +SDio 2
-       -s #{App} boot -pz) ++
-      libraries ++ ["#{:code.lib_dir(:elixir)}/ebin", Path.dirname(:code.which(App))]
+    Cluster.beam(member, App, {plan, release, settings}, Cluster.code_paths(libraries))
   end
 
   # Its flags name the first BEAM and the first release, even when those are long gone.
   defp c_node(plan, member, join) do
     first = Member.node_name(:a)
     source = if plan.names_source, do: "=#{plan.release.module}@#{first}"
-    policy = String.replace("#{plan.policy}", "_", "-")
 
-    ["#{plan.build.checkout}/priv/ringnode", "run", "--workers", plan.build.workers] ++
-      ~w(--name #{Member.node_name(member)} --data-dir data/#{member} --partitions #{policy}
-         --supervisor #{inspect(Pool)}#{source} --join #{List.first(join, first)})
+    Cluster.c_node(member, plan.build, plan.policy) ++
+      ~w(--supervisor #{inspect(Pool)}#{source} --join #{List.first(join, first)})
   end
 end

@@ -265,6 +265,12 @@ SR_PER_LIBRARY std::vector<Term::Pair> encode_fields(const T& value) {
   return pairs;
 }
 
+template <class Enumerator>
+SR_PER_LIBRARY const Term& term_of_enumerator(Enumerator each) {
+  static const Term kName = atom(atom_of(each));
+  return kName;
+}
+
 template <class T>
 SR_PER_LIBRARY const Term::Pair& struct_tag() {
   static const Term::Pair kTag(atom(kStructKey), atom(kFormOf<T>.module));
@@ -339,12 +345,12 @@ requires boost::describe::has_describe_enumerators<T>::value struct Codec<T> {
   using Enumerators = boost::describe::describe_enumerators<T>;
 
   static Term encode(T value) {
-    const char* name = nullptr;
+    const Term* name = nullptr;
     boost::mp11::mp_for_each<Enumerators>([&](auto each) {
-      if (name == nullptr && each.value == value) name = detail::atom_of(each);
+      if (name == nullptr && each.value == value) name = &detail::term_of_enumerator(each);
     });
     if (name == nullptr) throw BadTerm("an enum value that SR_ENUM does not list");
-    return atom(name);
+    return *name;
   }
   static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
     std::optional<T> value;

@@ -19,19 +19,21 @@ TermReader::TermReader(const Term& bytes)
   else bytes_ = {};
 }
 
+// Each key passes these two, and a call would return its result through memory.
+[[gnu::always_inline]] inline std::optional<BytesView> TermReader::take(
+    std::optional<std::size_t> size) {
+  if (!size || *size > bytes_.size() - place_.offset) return std::nullopt;
+  return BytesView(bytes_.data() + std::exchange(place_.offset, place_.offset + *size), *size);
+}
+
 template <class Size>
-std::optional<std::size_t> TermReader::size_behind(unsigned tag) {
+[[gnu::always_inline]] inline std::optional<std::size_t> TermReader::size_behind(unsigned tag) {
   const std::optional<BytesView> head = take(1 + sizeof(Size));
   if (!head || static_cast<unsigned char>(head->front()) != tag) return std::nullopt;
 
   Size size = 0;
   std::memcpy(&size, head->data() + 1, sizeof size);
   return big_endian(size);
-}
-
-std::optional<BytesView> TermReader::take(std::optional<std::size_t> size) {
-  if (!size || *size > bytes_.size() - place_.offset) return std::nullopt;
-  return BytesView(bytes_.data() + std::exchange(place_.offset, place_.offset + *size), *size);
 }
 
 bool TermReader::announce(std::size_t elements) {

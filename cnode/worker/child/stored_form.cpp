@@ -254,6 +254,28 @@ class ElementFinder {
   std::unordered_map<Term, std::optional<std::size_t>> owners_;  // by {Key, Value}
 };
 
+// The numbers of elements that only the old list has, and only the new one.
+struct ListChange {
+  std::ptrdiff_t gone, arrived;
+
+  // Tells an edit of `was` from an unrelated element, which must not get its unknown fields.
+  bool may_be_edit(const Term& was, const Term& now) const {
+    if (!was.is_map() || !now.is_map()) return true;
+
+    std::size_t fields = 0, kept = 0;
+    for (const auto& [key, value] : now.pairs()) {
+      if (!is_field(now, key)) continue;
+      const Term* const before = was.find(key);
+      ++fields;
+      if (before != nullptr && *before == value) ++kept;
+    }
+    if (2 * kept >= fields) return true;
+
+    // If elements were removed, one of them may have had an equal field by chance.
+    return arrived >= gone && (kept > 0 || arrived == 1);
+  }
+};
+
 // An element is recognized by its value, a changed one by its fields, and else by its position.
 Term StatePart::restored_list() const {
   std::vector<std::optional<std::size_t>> origins(current.size());
@@ -266,8 +288,14 @@ Term StatePart::restored_list() const {
     }
   };
 
+  // Equal elements keep their places when one of them is edited.
+  if (encoded.size() == current.size())
+    match_by(
+        [&](std::size_t i) { return encoded[i] == current[i] ? std::optional(i) : std::nullopt; });
+
   std::unordered_map<Term, std::vector<std::size_t>> positions;
-  for (std::size_t i = encoded.size(); i-- > 0;) positions[encoded[i]].push_back(i);
+  for (std::size_t i = encoded.size(); i-- > 0;)
+    if (!is_taken[i]) positions[encoded[i]].push_back(i);
   match_by([&](std::size_t i) -> std::optional<std::size_t> {
     const auto found = positions.find(current[i]);
     if (found == positions.end() || found->second.empty()) return std::nullopt;
@@ -276,14 +304,19 @@ Term StatePart::restored_list() const {
     return first;
   });
 
+  const ListChange change{.gone = std::count(is_taken.begin(), is_taken.end(), false),
+                          .arrived = std::count(origins.begin(), origins.end(), std::nullopt)};
+  const auto if_edited = [&](std::optional<std::size_t> from, std::size_t i) {
+    return from && change.may_be_edit(encoded[*from], current[i]) ? from : std::nullopt;
+  };
   std::optional<ElementFinder> finder;
   match_by([&](std::size_t i) -> std::optional<std::size_t> {
     if (!current[i].is_map()) return std::nullopt;
     if (!finder) finder.emplace(encoded);
-    return finder->origin_of(current[i], is_taken);
+    return if_edited(finder->origin_of(current[i], is_taken), i);
   });
   match_by([&](std::size_t i) {
-    return i < encoded.size() && !is_taken[i] ? std::optional(i) : std::nullopt;
+    return i < encoded.size() && !is_taken[i] ? if_edited(i, i) : std::nullopt;
   });
 
   std::vector<Term> elements;

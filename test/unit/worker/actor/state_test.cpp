@@ -61,6 +61,31 @@ TEST(StoredForm, AFieldOfALaterReleaseStaysWithItsElementOfAList) {
             T("[#{id => 4, n => 9}, #{id => 3, n => 8, x => c}, #{id => 2, n => 7, x => b}]"));
 }
 
+TEST(StoredForm, EqualElementsKeepTheirLaterFieldsWhenOneIsEdited) {
+  const auto form =
+      detail::StoredForm::of_state(T("[#{n => 0, x => a}, #{n => 0, x => b}, #{n => 0, x => c}]"),
+                                   T("[#{n => 0}, #{n => 0}, #{n => 0}]"));
+  ASSERT_TRUE(form);
+  EXPECT_EQ(form->restore(T("[#{n => 0}, #{n => 5}, #{n => 0}]")),
+            T("[#{n => 0, x => a}, #{n => 5, x => b}, #{n => 0, x => c}]"));
+}
+
+TEST(StoredForm, AFieldOfALaterReleaseDoesNotPassToAnUnrelatedElement) {
+  const auto kept = [](const Term& current) {
+    const auto form = detail::StoredForm::of_state(
+        T("[#{id => 1, m => 1, n => 1, x => a}, #{id => 2, m => 2, n => 2, x => b}]"),
+        T("[#{id => 1, m => 1, n => 1}, #{id => 2, m => 2, n => 2}]"));
+    return form->restore(current);
+  };
+
+  const Term replaced = T("[#{id => 3, m => 3, n => 3}, #{id => 4, m => 4, n => 4}]");
+  EXPECT_EQ(kept(replaced), replaced);
+  const Term equal_by_chance = T("[#{id => 3, m => 3, n => 2}]");
+  EXPECT_EQ(kept(equal_by_chance), equal_by_chance);
+  EXPECT_EQ(kept(T("[#{id => 2, m => 8, n => 9}, #{id => 1, m => 1, n => 1}]")),
+            T("[#{id => 2, m => 8, n => 9, x => b}, #{id => 1, m => 1, n => 1, x => a}]"));
+}
+
 TEST(StoredForm, AFieldOfALaterReleaseDoesNotPassToAnotherStruct) {
   const auto form = detail::StoredForm::of_state(T("#{'__struct__' => open, x => 1}"),
                                                  T("#{'__struct__' => open}"));

@@ -39,7 +39,8 @@ page { print quoted(bold(links(path ~ /^_build/ ? linked_paths($0) : $0))); next
 
 # ---- headers ----
 /^ *\/\/ NOLINT/ { next }
-/^template <>/ { print "/// @cond"; hidden = 1 }
+# Specializations are hidden. A partial one of `std` names our namespace in its parameter.
+/^template <(>|supervisorring::)/ { print "/// @cond"; hidden = 1 }
 hidden && /^};/ { print $0 "\n/// @endcond"; hidden = 0; next }
 /^ *(friend )?(class|struct) [A-Za-z]+;/ { sub(/  \/\/.*/, ""); print; next }
 /^ *\/\/ ---- / {

@@ -617,6 +617,7 @@ struct Codec<T> : detail::OkOrErrorCodec<T, boost::mp11::mp_first<T>, std::strin
 }  // namespace supervisorring
 
 template <supervisorring::detail::TypedTerm T>
+// NOLINTNEXTLINE(bugprone-std-namespace-modification,cert-dcl58-cpp): T is one of our types
 struct std::hash<T> {
   std::size_t operator()(const T& value) const { return value.term().hash(); }
 };

@@ -45,19 +45,19 @@ bool TermReader::announce(std::size_t elements) {
 std::optional<std::size_t> TermReader::open_tuple() {
   const auto arity = size_behind<std::uint8_t>(SMALL_TUPLE_EXT);
   if (!arity || !announce(*arity)) return std::nullopt;
-  return *arity;
+  return arity;
 }
 
 std::optional<std::size_t> TermReader::open_map() {
   const auto pairs = size_behind<std::uint32_t>(MAP_EXT);
   if (!pairs || !announce(2 * *pairs)) return std::nullopt;
-  return *pairs;
+  return pairs;
 }
 
 std::optional<std::size_t> TermReader::open_list() {
   const auto length = size_behind<std::uint32_t>(LIST_EXT);
   if (!length || !announce(*length + 1)) return std::nullopt;
-  return *length;
+  return length;
 }
 
 bool TermReader::close_list() {

@@ -70,7 +70,11 @@ TEST(DirectCodec, WritesTheLongestListOfBytesAsOTPDoes) {
 
 Tree tree_of_depth(int depth) {
   Tree tree;
-  for (; depth > 0; --depth) tree.children = {std::move(tree)};
+  for (; depth > 0; --depth) {
+    Tree parent;
+    parent.children.push_back(std::move(tree));
+    tree = std::move(parent);
+  }
   return tree;
 }
 

@@ -66,10 +66,18 @@ the_target_dies_before_its_start_answers(Config) ->
     await_states([Source]).
 
 the_module_is_missing_there(Config) ->
-    {Source, Target, Moving} = begin_move(Config, target, no_module),
-    await_pending(Source, Moving, <<"undef">>),
+    #{source := #{node := Keeper} = Source, target := Target} = maps:from_list(Config),
+    fault(Target, no_module),
+    run(Target),
+    dropin_kit:await_up([Source, Target]),
+
+    %% The target gives up its share until it has the code.
+    Owners = fun() -> lists:usort([Owner || {_Id, Owner} <- move_kit:owners(Source)]) end,
+    eventually(Owners, [Keeper], 20000),
     await_states([Source]),
+
     in(Target, fun move_child:load_start/0),
+    eventually(fun() -> length(Owners()) end, 2, 20000),
     await_moved(Source, Target).
 
 %% migrate/3

@@ -55,6 +55,8 @@ Callback callback_that_ran(Callback called, const Term& result) {
   return result[1].is_atom("migrate") ? Callback::migrate : Callback::none;
 }
 
+constexpr const char* kOutOfTransfer = "the instance or its handoff has ended";
+
 // Within this time, an instance has terminated and its exit signal has spread.
 constexpr Duration kWarningLasts = std::chrono::seconds(30);
 
@@ -137,7 +139,7 @@ void Instances::when_paused(ProcessContext& context, const Term& pid, ProcessWor
 void Instances::run(ProcessContext& context, const Ticket& ticket,
                     const handoff::Transfer& transfer) {
   const auto &from = transfer.from, &to = transfer.to;
-  if (sup_.local->is_handing_off(from.pid)) transferred_.insert(from.pid);
+  if (sup_.local->is_handing_off(from.pid)) transferred_[from.pid] = ticket.number;
   if (transfer.from_shadow && to.native) {
     const Result<Term> state = store_.diverged_state(key_of(ticket));
     if (!state) return fail(context, ticket, state.error());
@@ -203,6 +205,8 @@ void Instances::transferred_on_beam(ProcessContext& context, const Ticket& ticke
   const auto view = sup_.local->find(ticket.id);
   if (!view || !view->pid.is_pid() || !is_native(ticket.id))
     return report(context, ticket, std::move(done));
+  if (!is_in_transfer(view->pid, ticket)) return not_sealed(context, ticket, done, kOutOfTransfer);
+
   const auto how = done.callback == Callback::none ? NativeSeal::with_state : NativeSeal::bare;
   when_paused(context, view->pid, [=, this, pid = view->pid](ProcessContext& own) {
     seal(own, ticket, pid, how, done);
@@ -235,6 +239,8 @@ void Instances::call_on_target(ProcessContext& context, const Ticket& ticket,
                       to_text(module) + ":" + function + "/3 on " + to_text(node) + ": " +
                           to_text(answer.value, 200));
         const Callback ran = undefined ? Callback::none : callback_that_ran(callback, answer.value);
+        if (!is_in_transfer(transfer.from.pid, ticket))
+          return not_sealed(own, ticket, {.callback = ran}, kOutOfTransfer);
         if (ran == Callback::none) seal_without_callback(own, ticket, transfer);
         else seal(own, ticket, transfer.from.pid, NativeSeal::bare, {.callback = ran});
       });
@@ -285,12 +291,24 @@ void Instances::seal(ProcessContext& context, const Ticket& ticket, const Term& 
                      handoff::Done done) {
   seal_native(context, native_, pid, how, settings_.migrate_timeout(),
               [=, this](ProcessContext& own, const Result<Term>& state) mutable {
-                // An instance may stop itself once migrate has its state.
-                if (!state && done.callback == Callback::none)
-                  return fail(own, ticket, "its state could not be taken: " + state.error());
-                if (state && how == NativeSeal::with_state) done.state = *state;
+                if (!state) return not_sealed(own, ticket, done, state.error());
+                if (how == NativeSeal::with_state) done.state = *state;
                 report(own, ticket, std::move(done));
               });
+}
+
+// The result of a transfer may cross the Resume of a handoff that has failed, or the child's
+// restart. Nobody would resume an instance that was paused or sealed then.
+bool Instances::is_in_transfer(const Term& pid, const Ticket& ticket) const {
+  const auto found = transferred_.find(pid);
+  return found != transferred_.end() && found->second == ticket.number;
+}
+
+// An instance may stop itself once migrate has its state.
+void Instances::not_sealed(ProcessContext& context, const Ticket& ticket, const handoff::Done& done,
+                           const std::string& why) {
+  if (done.callback != Callback::none) report(context, ticket, done);
+  else fail(context, ticket, "its state could not be taken: " + why);
 }
 
 void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff::Stop& stop) {
@@ -747,7 +765,9 @@ void Instances::run(ProcessContext& context, const Ticket& ticket,
   const Term verb = tuple(atom("passivate_paused"), pid);
   if (!passivate.instance.native) return instruct(ticket, verb);
   const auto answered = [=, this](ProcessContext& own, const Result<Term>& is_idle) {
-    if (!is_idle || !is_idle->is_atom("true")) not_passivated(own, ticket, pid);
+    // An instance that has been resumed meanwhile may have taken requests.
+    const bool is_held = sup_.local->is_handing_off(pid);
+    if (!is_held || !is_idle || !is_idle->is_atom("true")) not_passivated(own, ticket, pid);
     else if (settings_.host->kind() == MemberKind::beam) instruct(ticket, verb);
     else passivated(own, ticket, pid);
   };

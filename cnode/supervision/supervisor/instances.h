@@ -108,6 +108,8 @@ class Instances {
   void call_on_target(ProcessContext&, const Ticket&, const handoff::Transfer&, handoff::Callback);
   void seal_without_callback(ProcessContext&, const Ticket&, const handoff::Transfer&);
   void seal(ProcessContext&, const Ticket&, const Term& pid, NativeSeal, handoff::Done);
+  bool is_in_transfer(const Term& pid, const Ticket&) const;
+  void not_sealed(ProcessContext&, const Ticket&, const handoff::Done&, const std::string& why);
 
   void run(ProcessContext&, const Ticket&, const handoff::Passivate&);
   void passivated(ProcessContext&, const Ticket&, const Term& pid);
@@ -153,8 +155,9 @@ class Instances {
   std::unordered_map<Term, Term> halted_;  // C++ instances that were stopped first, by child id
   // The BEAM instances that are stopped first, by pid, unless they are killed on purpose.
   std::unordered_map<Term, ChildKey> terminating_;
-  std::unordered_set<Term> paused_;       // the pids of the C++ instances that hold their messages
-  std::unordered_set<Term> transferred_;  // the pids of the paused instances whose state is read
+  std::unordered_set<Term> paused_;  // the pids of the C++ instances that hold their messages
+  // The handoffs that read the state of a paused instance, by its pid.
+  std::unordered_map<Term, handoff::Number> transferred_;
   struct Warning {
     Term cause;
     Instant until;

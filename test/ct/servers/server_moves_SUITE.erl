@@ -22,6 +22,7 @@ groups() ->
              requests_count_once_and_in_order],
     [{Name, Moves ++ [an_oversized_state_fails_one_call]
             ++ [deleted_servers_stay_active || Name =:= Kind]
+            ++ [a_late_transfer_leaves_the_server_running || Kind =:= beside]
             ++ [servers_stay_while_no_target_can_load_them || Kind =:= beam]}
      || {Name, Kind, _} <- ?RINGS].
 
@@ -127,6 +128,17 @@ send(Id, Sender, Number) ->
     receive stop -> Number
     after rand:uniform(20 * Sender) -> send(Id, Sender, Number + 1)
     end.
+
+%% An undrain can end a handoff while the result of its transfer is on its way to the program.
+a_late_transfer_leaves_the_server_running(Config) ->
+    on(Config, fun() ->
+        [Id] = activate_on_b(timed, late, 1),
+        OfEndedHandoff = {true, Id, 1},
+        erpc:call(node_name("b"), supervisorring_inputs, handoff_done,
+                  [{timed, Id}, OfEndedHandoff, {transferred, none, false}]),
+        #{here := running} = dropin_kit:ask(node_name("b"), explain, [timed, Id]),
+        ?assertEqual([2, 3, 4], [call(timed, Id, {add, 1}) || _ <- lists:seq(1, 3)])
+    end).
 
 servers_stay_while_no_target_can_load_them(Config) ->
     on(Config, fun() ->

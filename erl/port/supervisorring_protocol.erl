@@ -97,6 +97,7 @@
 %% A proxy with the name [] is not registered. It sends to the owner of its worker process's port.
 -type proxy() :: {Name :: atom() | [], WorkerPort :: pid() | []}.
 
+%% supervisorring_gate describes and executes these. `resume' and `passivate' have no result.
 -type verb() :: {pause, pid(), Suspend :: boolean(), Ms :: pos_integer()}
               | {transfer, callback(), pid(), Ms :: pos_integer()}
               | {adopt, pid(), place()}
@@ -130,6 +131,9 @@
       | {attach, WorkerPort :: pid()} | {heard} | {stop}. % These are for a worker process.
 
 -type start_result() :: {ok, pid()} | {ok, pid(), Info :: term()} | ignore | {error, term()}.
+
+%% `Ran' is the user's function that ran. `Disturbed' is true if another process called the instance
+%% by its pid meanwhile.
 -type verb_result() :: {paused | idle | owes_replies | passivated | busy, pid()}
                      | adopted | gone | retired
                      | {transferred, Ran :: migrate | conflict | none, Disturbed :: boolean()}

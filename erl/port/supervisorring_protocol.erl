@@ -109,6 +109,27 @@
                      Args :: [{id(), worker | supervisor, [module()] | dynamic} | pid()]}.
 
 %% Events
+%%
+%% The first event is `attach', with the recovery state and the running supervisors and children.
+%% The program answers {attached, Version, OsPid} and later {ready}, or else {refused, Text}.
+%%
+%% A child's process reaches the store by the event `request'. Role is `holder', `candidate' or
+%% `retired', and Part is an atom, or [] for the whole state. cnode/storage/interface/store.h
+%% defines the errors.
+%%
+%%   restore_bytes(Sup, Id, Role, Part)                            -> {ok, {Bytes, Rows} | []}
+%%   save_bytes(Sup, Id, Role, Part, Bytes)                        -> ok
+%%   read_rows(Sup, Id, Role, Query)                               -> {ok, Rows}
+%%   commit_bytes(Sup, Id, Role, Part, Save, {ErasedNames, Rows})  -> see Save
+%%   claim_epoch(Sup, Id, Role)                                    -> {ok, Epoch}
+%%
+%%   Query = {names, [Name]} | {first | last, Count, FromName, EndName}
+%%   Save  = Record                 -> ok
+%%         | {base, Record}         -> {ok, Head}, or ok if it was stored whole
+%%         | {splice, Head, Delta}  -> {ok, NewHead} | {error, needs_whole}
+%%
+%% cnode/worker/server/splicer.h says which form a save takes. Erasing the name `k' erases all of a
+%% server's own rows.
 
 -type event() ::
         {attach, Version :: binary(), attach()}

@@ -29,7 +29,7 @@ class BeamServer : public BeamChild {
         const auto record = ServerRecord::from(decode_whole(result[1][0].bytes()).value()).value();
         const auto side_rows = read_side_rows(result[1][1]);
         state_.load(record.state());
-        ledger_.load(record.requests(), side_rows);
+        ledger_.load({record.requests(), side_rows}, MessageTable::has_any(side_rows));
         row_bytes_ = record.own_row_bytes();
         if (MessageTable::has_any(side_rows)) messages(own, side_rows);
       }

@@ -29,13 +29,8 @@ Duration pause_while_busy(Duration passivate_after, Instant now) {
   return std::chrono::milliseconds(1 + (seed * kScatter >> 32) % longest_ms);
 }
 
-// An earlier instance may have reported them. No kind of rows is notable below this size.
-bool has_many_side_rows(std::span<const store::SideRow> rows) {
-  constexpr std::size_t kManyBytes = 2U << 20;
-  std::size_t bytes = 0;
-  for (const store::SideRow& row : rows) bytes += row.bytes.size();
-  return bytes >= kManyBytes;
-}
+// An earlier instance may have reported its side rows. No kind of them is notable below this size.
+constexpr std::size_t kManyRowBytes = 2U << 20;
 
 // A caller without an alias waits for the monitor that its tag names.
 void fail_plain_call(ProcessContext& context, const Term& from, const Term& reason) {
@@ -58,21 +53,6 @@ ServerFront::ServerFront(ProcessContext& context, NativeChild& child, ServerOpti
 WallMs ServerFront::wall_now(ProcessContext& context) {
   ledger_.set_doubt(context.ring_time()->doubt());
   return wall_ms(context);
-}
-
-Term ServerFront::load(const Term& record) {
-  const auto parsed = ServerRecord::from(record);
-  if (!parsed) return record;
-
-  try {
-    const auto side_rows = parsed->side_rows();
-    ledger_.load(parsed->requests(), side_rows);
-    has_many_rows_ = has_many_side_rows(side_rows) || ledger_.fullness().is_notable();
-    return record;
-  } catch (const BadTerm&) {
-    // The worker refuses this as it does any unknown format.
-    return atom("unreadable");
-  }
 }
 
 void ServerFront::shut_down(ProcessContext& context) {
@@ -202,6 +182,9 @@ void ServerFront::apply(ProcessContext& context, const ServerEvent& event) {
                       " deferred calls exit.");
   ledger_.apply(event);
   const Overloaded cases{
+      [&](const report::Loaded& record) {
+        has_many_rows_ = record.side_row_bytes >= kManyRowBytes || ledger_.fullness().is_notable();
+      },
       [&](const report::Activated&) {
         callback_returned(context);
         activated(context);

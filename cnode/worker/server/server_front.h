@@ -66,8 +66,6 @@ class ServerFront {
   void frozen(ProcessContext&, const child_action::ServerFrozen&);
   void read_rows(ProcessContext&, const child_action::ReadRows&);
   void set_worker_traps_exits(bool traps) { worker_traps_exits_ = traps; }
-  // Takes the requests out of the record, and returns what the worker is to load.
-  Term load(const Term& record);
   // Begins the write that erases delivered messages, which nobody waits for.
   void shut_down(ProcessContext&);
   // The process ends without passing its mailbox on. `held` are the casts of a pause.

@@ -72,9 +72,13 @@ bool is_same_state(const TermOrSnapshot& a, const TermOrSnapshot& b) {
   return first.version == second.version && first.bytes == second.bytes;
 }
 
+[[noreturn]] void refuse_format() {
+  throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
+}
+
 ServerRecord record_to_load(const Term& term) {
   auto record = ServerRecord::from(term);
-  if (!record) throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
+  if (!record) refuse_format();
   return *std::move(record);
 }
 
@@ -175,7 +179,18 @@ void ServerLayer::load(GenServer& worker, const ServerRecord& record) {
 
 void ServerLayer::take_rows(const Term& record) {
   const ServerRecord parsed = record_to_load(record);
-  load_messages(parsed);
+  messages_.reset();
+  try {
+    const auto rows = parsed.side_rows();
+    if (MessageTable::has_any(rows)) messages(rows);
+    std::size_t bytes = 0;
+    for (const store::SideRow& row : rows) bytes += row.bytes.size();
+    const server_report::Loaded loaded{std::make_shared<RequestTable>(parsed.requests(), rows),
+                                       messages_ != nullptr, bytes};
+    // It goes ahead of the activation's report, since the activation may read rows.
+    strand_.act(child_action::ServerReport{{loaded}});
+  } catch (const BadTerm&) { refuse_format(); }
+
   own_row_bytes_ = parsed.own_row_bytes();
   stored_ = parsed.is_deleted() ? Stored::deletion : Stored::state;
 }
@@ -255,16 +270,6 @@ MessageTable& ServerLayer::messages(std::span<const store::SideRow> side_rows) {
   const Term origin = tuple(strand_.make_ref(), to_term(wall_time(strand_)));
   messages_ = std::make_unique<MessageTable>(binary(external_form(origin)), side_rows);
   return *messages_;
-}
-
-void ServerLayer::load_messages(const ServerRecord& record) {
-  messages_.reset();
-  try {
-    const auto side_rows = record.side_rows();
-    if (MessageTable::has_any(side_rows)) messages(side_rows);
-  } catch (const BadTerm&) {
-    throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
-  }
 }
 
 void ServerLayer::close_posts() {

@@ -61,7 +61,7 @@ class ServerLayer {
   void reactivate(GenServer&, const InitialRows&);
   // For a setup() that was still suspended at the activation.
   void finish_setup(GenServer&);
-  // Takes all but the state of a later record, whose state the worker has already.
+  // Takes all but the state of a record, and reports its requests.
   void take_rows(const Term& record);
   // The worker has got the state of a module (takeover.h).
   bool takes_over() const { return takes_over_; }
@@ -191,7 +191,6 @@ class ServerLayer {
   void report_own_rows(std::size_t total_bytes);
   void report_replies();
   MessageTable& messages(std::span<const store::SideRow> = {});
-  void load_messages(const ServerRecord&);
   void report_edits();
   void hold_posts();
   void stage_held();

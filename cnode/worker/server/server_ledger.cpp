@@ -8,7 +8,6 @@
 #include "worker/child/encoded_call.h"
 #include "worker/rows/staged_rows.h"
 #include "worker/server/message_rows.h"
-#include "worker/server/message_table.h"
 #include "worker/server/request_digests.h"
 
 namespace supervisorring {
@@ -31,10 +30,10 @@ Term result_for_repeats(const Term& result) {
 
 }  // namespace
 
-void ServerLedger::load(const SavedRequests& saved, std::span<const store::SideRow> side_rows) {
+void ServerLedger::load(RequestTable requests, bool has_message_rows) {
   is_stored_ = true;
-  requests_ = RequestTable(saved, side_rows);
-  has_message_rows_ = MessageTable::has_any(side_rows);
+  requests_ = std::move(requests);
+  has_message_rows_ = has_message_rows;
 }
 
 Term ServerLedger::record(const Term& version, const Term& state,
@@ -150,6 +149,7 @@ void ServerLedger::forget(const Term& key) {
 void ServerLedger::apply(const ServerEvent& event) {
   namespace report = server_report;
   const Overloaded cases{
+      [this](const report::Loaded& e) { load(std::move(*e.requests), e.has_message_rows); },
       [this](const report::Activated& e) { activated(e.how, e.snapshot); },
       [this](const report::Step& e) { step(e.from, e.snapshot, e.inner_calls_kept_until); },
       [this](const report::Answered& e) { answer(e.from, e.result); },

@@ -65,8 +65,8 @@ class ServerLedger {
   using Activation = server_report::Activation;
   enum class Deletion : std::uint8_t { none, pending, due };
 
-  // Takes over the requests of a record. Throws BadTerm.
-  void load(const SavedRequests&, std::span<const store::SideRow>);
+  // Takes over the requests of a record.
+  void load(RequestTable, bool has_message_rows);
   // Returns the record for a handoff. REQUIRES: is_settled().
   Term record(const Term& version, const Term& state,
               std::span<const store::SideRow> message_rows = {}) const;

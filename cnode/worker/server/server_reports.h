@@ -11,7 +11,7 @@
 
 #include "cluster/member/side_rows.h"
 #include "worker/rows/row_query.h"
-#include "worker/server/server_record.h"
+#include "worker/server/request_table.h"
 
 namespace supervisorring {
 namespace server_report {
@@ -24,6 +24,12 @@ struct Contents {
 
 // ---- for the ledger ----
 
+// The handler has read the stored record. The ledger moves the requests out of this event.
+struct Loaded {
+  std::shared_ptr<RequestTable> requests;
+  bool has_message_rows;
+  std::size_t side_row_bytes;
+};
 enum class Activation : std::uint8_t { unchanged, changed, deleted };
 struct Activated {
   Activation how;
@@ -102,10 +108,10 @@ struct StopAsked {
 // A crash ends the child at once, so this is the last chance to report its load.
 struct Ending {};
 
-using Any = std::variant<Activated, Step, Answered, DispatcherAnswered, FailIfOpen, FailDeferred,
-                         RowsEdited, RowsErased, OwnRowsChanged, InnerCallsMade, InnerReply,
-                         EffectsAdded, CastBegun, CastDone, HandlerSuspended, SlowRequest, Crashed,
-                         PostHeld, StopAsked, Ending>;
+using Any = std::variant<Loaded, Activated, Step, Answered, DispatcherAnswered, FailIfOpen,
+                         FailDeferred, RowsEdited, RowsErased, OwnRowsChanged, InnerCallsMade,
+                         InnerReply, EffectsAdded, CastBegun, CastDone, HandlerSuspended,
+                         SlowRequest, Crashed, PostHeld, StopAsked, Ending>;
 
 }  // namespace server_report
 

@@ -44,6 +44,7 @@ bool ServerRunner::confirm_start(const Term& record) {
   // The old instance may have changed rows, and left the state as it was.
   if (layer_->has_used_rows()) return false;
   layer_->take_rows(record);
+  report();
   return true;
 }
 

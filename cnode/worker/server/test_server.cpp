@@ -38,10 +38,7 @@ std::optional<Term> TestServer::restore(const AsServer& options) {
   for (const auto& [name, bytes] : rows) row_bytes += size_of_row(name, bytes);
   own_rows_ = MemoryRows(std::move(rows));
   ledger_.change_own_rows({}, row_bytes);
-
-  const SavedRequests requests{.own_row_bytes = row_bytes};
-  ledger_.load(requests, {});
-  return ServerRecord(integer(options.version), *saved_, requests).term();
+  return ServerRecord(integer(options.version), *saved_, {.own_row_bytes = row_bytes}).term();
 }
 
 Term TestServer::hand_off(const server_report::Contents& frozen) const {

@@ -5,6 +5,7 @@
 
 #include "otp/term/answer.h"
 #include "supervisorring/external_format.h"
+#include "worker/server/message_table.h"
 
 namespace supervisorring {
 namespace {
@@ -42,7 +43,8 @@ class LedgerOfAServer : public ::testing::Test {
   }
   static void load(ServerLedger& into, const Term& term) {
     const ServerRecord record = ServerRecord::from(term).value();
-    into.load(record.requests(), record.side_rows());
+    const auto rows = record.side_rows();
+    into.load({record.requests(), rows}, MessageTable::has_any(rows));
   }
 
   ServerLedger ledger;

@@ -55,7 +55,7 @@
 
 %% A worker process sends these, `refused', `unreadable', `halt' and process_command().
 -type worker_command() :: {loaded, Classes :: [map()], Warnings :: [binary()]} | {faulted}
-                        | {relay, EventForPortProgram :: binary()}.
+                        | {spawned, Proxy :: pid()} | {relay, EventForPortProgram :: binary()}.
 
 %% supervisorring_orders executes these. `Self' is the relay or proxy that acts.
 -type process_command() ::

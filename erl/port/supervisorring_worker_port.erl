@@ -186,6 +186,9 @@ take_step({input, Event}, State) ->
 take_step({order, {relay, Bytes}}, #state{parent = Parent} = State) ->
     relay(Parent, Bytes),
     State;
+take_step({order, {spawned, Proxy}}, State) ->
+    Proxy ! {?ORDER, spawned},
+    State;
 take_step({order, {loaded, Classes, Warnings}}, #state{parent = Parent} = State) ->
     Parent ! {?ORDER, {workers_up, #{group => State#state.group, port => self(),
                                      os_pid => State#state.os_pid, classes => Classes,

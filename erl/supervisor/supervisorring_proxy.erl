@@ -37,11 +37,22 @@ init({Key, Generation, Token}, Parent, {Name, Port}) ->
             supervisorring_gate:started(Key, self()),
             supervisorring_inputs:started(Generation, Token,
                                           {proxy_started, Sup, Token, {ok, self()}}),
-            supervisorring_process:enter(?MODULE, Parent,
-                                         #proxy{key = Key, parent = Parent, port = Port});
+            Proxy = await_child(#proxy{key = Key, parent = Parent, port = Port}),
+            supervisorring_process:enter(?MODULE, Parent, Proxy);
         {error, _} = Error ->
             supervisorring_children:remove(Key),
             supervisorring_inputs:started(Generation, Token, {proxy_started, Sup, Token, Error})
+    end.
+
+%% The worker process hears of the start by way of the port program. Messages from here would
+%% overtake that, so they stay in the mailbox until the child exists.
+-spec await_child(#proxy{}) -> #proxy{}.
+await_child(#proxy{parent = Parent} = Proxy) ->
+    receive
+        {?ORDER, spawned} -> Proxy;
+        {?ORDER, Order} = End when element(1, Order) =:= end_proxy; element(1, Order) =:= stop ->
+            handle(End, Proxy);
+        {'EXIT', Parent, _} = Exit -> handle(Exit, Proxy)
     end.
 
 named(_Key, []) ->

@@ -99,8 +99,8 @@ void WorkerHost::handle_input(ProcessContext& context, const Term& input) {
 }
 
 void WorkerHost::start(ProcessContext& context, const Term& input) {
-  const auto started = [this, proxy = proxy_in_remote_start(input)](
-                           ProcessContext&, const NativeStartResult& result) {
+  const Term& proxy = proxy_in_remote_start(input);
+  const auto started = [this, proxy](ProcessContext&, const NativeStartResult& result) {
     tell_stub(proxy, tuple(atom("started"), start_result_term(result)));
   };
 
@@ -108,9 +108,10 @@ void WorkerHost::start(ProcessContext& context, const Term& input) {
   Result<NativeStart> native = remote_start_in(input, registry_);
   if (!native)
     started(context, NativeStartFailed{tuple(atom("bad_start"), binary(native.error()))});
-  else if (start_native(context, runtime_, *std::move(native), started).is_pid()) return;
+  else if (start_native(context, runtime_, *std::move(native), started).is_pid())
+    return node_.order(tuple(atom("spawned"), proxy));
 
-  tell_stub(proxy_in_remote_start(input), tuple(atom("ended"), atom("normal"), atom("false")));
+  tell_stub(proxy, tuple(atom("ended"), atom("normal"), atom("false")));
 }
 
 // ---- the store -------------------------------------------------------------------------------

@@ -20,7 +20,7 @@ all() ->
      a_runaway_among_servers_is_ended, a_runaway_beside_a_plain_child_is_named,
      a_class_with_its_own_process_harms_no_other, a_slow_load_delays_only_cpp,
      a_class_is_missed_after_a_slow_load, a_stopped_worker_process_stops_no_member,
-     the_worker_process_ends_with_the_port_program].
+     the_worker_process_ends_with_the_port_program, requests_to_a_starting_child_are_kept].
 
 init_per_suite(Config) ->
     [{workers, cpp_workers:compile("test/ct/workers/deadly_worker.cpp", ["-g"])} | Config].
@@ -244,6 +244,31 @@ the_worker_process_ends_with_the_port_program(Config) ->
 
         ok = application:stop(supervisorring),
         ?assert(is_gone(Successor))
+    end).
+
+%% A proxy passed its messages on before the worker process had the child, and only the last 1,000
+%% were kept.
+requests_to_a_starting_child_are_kept(Config) ->
+    Beam = member(Config),
+    server_kit:supervise(Beam, [{name, plain}]),
+    in(Beam, fun() ->
+        Instance = fun() -> supervisorring_children:running({plain, 1}) end,
+        {ok, First} = supervisorring:start_child(plain, spec(1, deadly)),
+        erlang:suspend_process(whereis(plain)),
+        gen_server:cast(First, segfault),
+        eventually(Instance, starting, ?MS),
+
+        %% The port program does not hear of the proxy until the requests have been sent.
+        erlang:suspend_process(whereis(supervisorring_port)),
+        erlang:resume_process(whereis(plain)),
+        eventually(fun() -> is_pid(Instance()) end, true, ?MS),
+        Call = gen_server:send_request(Instance(), add),
+        [gen_server:cast(Instance(), add) || _ <- lists:seq(1, 3000)],
+        eventually(fun() -> process_info(Instance(), status) end, {status, waiting}, ?MS),
+        erlang:resume_process(whereis(supervisorring_port)),
+
+        ?assertEqual({reply, 1}, gen_server:receive_response(Call, ?MS)),
+        ?assertEqual(3002, call(plain, 1, add))
     end).
 
 %% Helpers

@@ -181,6 +181,7 @@ class WorkerProcessSimulation : public PortFixture, public testing::WithParamInt
   void relay(const Term& command) {
     if (command.is_tagged("relay", 2))
       return events_.push_back(T("{relayed, last, '$1'}", command[1]));
+    if (command.is_tagged("spawned", 2)) return;
 
     // A refused checkpoint fails its call by a 'DOWN'.
     ASSERT_TRUE(command.is_tagged("send", 3)) << to_text(command);

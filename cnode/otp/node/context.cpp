@@ -104,6 +104,11 @@ void Context::exit_signal(const Term& to, const Term& reason) {
 bool Context::register_name(const Term& name) {
   return !self_.ending && kernel_.processes.register_name(self_, name);
 }
+bool Context::unregister_name() {
+  if (self_.name.is_nil()) return false;
+  kernel_.processes.unregister_name(self_);
+  return true;
+}
 
 std::optional<Term> Context::whereis(const Term& name) const {
   const ProcessEntry* const entry = kernel_.processes.find_name(name);

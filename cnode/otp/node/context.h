@@ -36,6 +36,7 @@ class Context final : public ProcessContext {
   void trap_exit(TrapExit trap) override { self_.trap_exit = trap == TrapExit::yes; }
   void monitor_nodes() override;
   bool register_name(const Term& name) override;
+  bool unregister_name() override;
   std::optional<Term> whereis(const Term& name) const override;
   bool is_alive(const Term& local_pid) const override;
   bool is_connected(const Term& node) const override;

@@ -125,6 +125,7 @@ class ProcessContext {
   // From now on {nodeup, Node} and {nodedown, Node} messages arrive
   virtual void monitor_nodes() = 0;
   virtual bool register_name(const Term& name) = 0;  // the own pid; false when the name is taken
+  virtual bool unregister_name() = 0;                // false when it has none
   virtual std::optional<Term> whereis(const Term& name) const = 0;
   virtual bool is_alive(const Term& local_pid) const = 0;
   virtual bool is_connected(const Term& node) const = 0;

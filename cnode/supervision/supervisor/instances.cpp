@@ -507,14 +507,15 @@ void Instances::start_candidate(ProcessContext& context, const Ticket& ticket) {
     return (void)host_.start(context, {.token = fresh.token, .spec = spec}, Role::candidate);
 
   // An instance that was stopped first still has its process, and with it the registered name.
+  // It has to stay, since it holds messages, and the pieces of a large state.
   const auto worker = workers_.resolve(spec->start);
   const auto halted = halted_.find(ticket.id);
   if (halted == halted_.end() || !worker || !worker->name.is_atom())
     return start_native(context, fresh);
-  stop_native(context, native_, halted->second, NativeKill{},
-              [this, fresh](ProcessContext& own, const Term&) {
-                if (candidate(fresh.ticket)) start_native(own, fresh);
-              });
+  free_native_name(context, native_, halted->second, kMoveStepTimeout,
+                   [this, fresh](ProcessContext& own, const CallResult&) {
+                     if (candidate(fresh.ticket)) start_native(own, fresh);
+                   });
 }
 
 void Instances::start_native(ProcessContext& context, const Candidate& candidate) {

@@ -334,6 +334,7 @@ void NativeChild::handle_control(ProcessContext& context, const Term& from, cons
   if (what == "is_idle") return context.reply(from, Term::boolean(is_idle()));
   if (what == "pause") return handle_control_pause(context, from, request[2]);
   if (what == "halt") return handle_control_halt(context, from);
+  if (what == "free_name") return free_name(context, from);
   if (what == "forward") return handle_control_forward(context, from, request[2]);
   if (what == "await_load") {
     if (rare().asker) rare_->asker = from;
@@ -765,6 +766,13 @@ void NativeChild::handle_control_halt(ProcessContext& context, const Term& from)
   rare_->asker = from;
   take_back_mailbox();
   strand_->push_urgent(event::Stop{.reason = atom("shutdown"), .is_handoff = true});
+}
+
+void NativeChild::free_name(ProcessContext& context, const Term& from) {
+  if (!context.unregister_name() || !has_proxy_) return context.reply(from, atom("true"));
+  context.erpc(context.node_name(), atom("erlang"), atom("unregister"), {strand_->worker().name},
+               kForwardLimit,
+               [from](ProcessContext& own, const CallResult& result) { own.answer(from, result); });
 }
 
 void NativeChild::take_back_mailbox() {

@@ -118,6 +118,7 @@ class NativeChild : public MailboxProcess {
   void unseal();
   void handle_control_piece(ProcessContext&, const Term& from, const Term& request);
   void handle_control_halt(ProcessContext&, const Term& from);
+  void free_name(ProcessContext&, const Term& from);
   void take_back_mailbox();
   void resume(ProcessContext&);
   void handle_control_forward(ProcessContext&, const Term& from, const Term& new_pid);

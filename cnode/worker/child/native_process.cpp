@@ -271,6 +271,11 @@ void halt_native(ProcessContext& context, NativeRuntime& runtime, const Term& pi
                [then = std::move(then)](ProcessContext& own, const CallResult&) { then(own); });
 }
 
+void free_native_name(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                      Duration timeout, CallContinuation then) {
+  context.call(pid, control(runtime, "free_name"), {timeout}, std::move(then));
+}
+
 void forward_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
                     const Term& new_pid, ProcessWork forwarded, NativeStopContinuation ended) {
   context.unlink(pid);

@@ -243,6 +243,9 @@ void conflict_native(ProcessContext&, NativeRuntime&, const Term& pid, Term stat
 // Calls terminate() of a sealed child. Its process stays, and goes on holding messages.
 void halt_native(ProcessContext&, NativeRuntime&, const Term& pid, Duration timeout,
                  ProcessWork then);
+// Has a halted child give up its registered name, for a successor on the same node.
+void free_native_name(ProcessContext&, NativeRuntime&, const Term& pid, Duration timeout,
+                      CallContinuation then);
 
 // Held and later messages go to `new_pid`, and replies to calls back to their callers. `forwarded`
 // runs when the held ones have been sent. terminate(shutdown) is called, and the process ends when

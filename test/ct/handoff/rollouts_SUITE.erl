@@ -21,7 +21,8 @@ all() ->
      a_call_that_a_linked_handoff_interrupts_runs_once,
      migrate_reaches_the_new_instance_by_name, a_taken_name_has_its_remedy_logged,
      a_node_without_the_code_is_not_ready, a_beam_serves_what_a_class_cannot,
-     a_rollback_keeps_a_field_and_a_key, a_large_state_moves, a_saved_regex_is_compiled_again].
+     a_rollback_keeps_a_field_and_a_key, a_large_state_moves,
+     a_large_state_with_a_name_survives_a_failed_handoff, a_saved_regex_is_compiled_again].
 
 init_per_suite(Config) ->
     [{workers, cpp_workers:compile("test/ct/workers/rollout_worker.cpp", [])} | Config].
@@ -153,6 +154,25 @@ a_large_state_moves(Config) ->
     server_kit:await_owners(A, ?SUP, ["a", "x"]),
     ok = in(A, fun() -> supervisorring:drain([]) end),
     await_placed(A, [1], ["x"]),
+    ?assertEqual(70 bsl 20, in(A, fun() -> call(1, size) end)).
+
+%% A child that had stopped first was killed to free its name for its restart, although it still
+%% had the pieces of its state.
+a_large_state_with_a_name_survives_a_failed_handoff(Config) ->
+    [A, B] = [beam(Name, Join, workers(Config)) || {Name, Join} <- [{"a", []}, {"b", ["a"]}]],
+    Options = [{name, ?SUP}, {handoff, stop_first}],
+    server_kit:supervise(A, Options),
+    in(A, fun() ->
+        Spec = #{id => 1, start => {index, start_link, [{local, index}, 1]}},
+        {ok, _} = supervisorring:start_child(?SUP, Spec),
+        ok = call(1, {fill, 70 bsl 20})
+    end),
+
+    {ok, _} = in(B, fun() -> gen_event:start({local, index}) end),
+    server_kit:supervise(B, Options),
+    server_kit:await_owners(A, ?SUP, ["a", "b"]),
+    in(A, fun() -> spawn(fun() -> supervisorring:drain([]) end) end),
+    eventually(fun() -> dropin_kit:lines(A, "could not be started there") =/= [] end, true, ?MS),
     ?assertEqual(70 bsl 20, in(A, fun() -> call(1, size) end)).
 
 %% Releases that lack something

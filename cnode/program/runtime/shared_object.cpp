@@ -1,6 +1,5 @@
 #include "program/runtime/shared_object.h"
 
-#include <cxxabi.h>
 #include <dlfcn.h>
 
 #include <algorithm>
@@ -9,7 +8,6 @@
 #include <fstream>
 #include <iostream>
 #include <iterator>
-#include <memory>
 #include <optional>
 
 #include "program/files/trusted_file.h"
@@ -17,6 +15,7 @@
 #include "program/system/private_copy.h"
 #include "program/system/system.h"
 #include "worker/child/registrations.h"
+#include "worker/child/user_code.h"
 
 namespace supervisorring {
 namespace {
@@ -52,11 +51,10 @@ std::string explain_loader_error(std::string error, const std::string& file) {
   std::string symbol;
   for (auto at = error.find("_Z"); at != std::string::npos; at = error.find("_Z", at + 1)) {
     const std::string mangled = error.substr(at, error.find_first_of(" ,:'\n", at) - at);
-    const std::unique_ptr<char, void (*)(void*)> name(
-        abi::__cxa_demangle(mangled.c_str(), nullptr, nullptr, nullptr), std::free);
-    if (!name) continue;
+    const std::string name = demangled(mangled.c_str());
+    if (name == mangled) continue;
     symbol = mangled;
-    error.replace(at, mangled.size(), name.get());
+    error.replace(at, mangled.size(), name);
   }
 
   // The loader fails before the version can be read, for a symbol of ours that is gone. The first

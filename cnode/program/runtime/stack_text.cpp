@@ -1,6 +1,5 @@
 #include "program/runtime/stack_text.h"
 
-#include <cxxabi.h>
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -12,14 +11,13 @@
 #include <chrono>
 #include <csignal>
 #include <cstdint>
-#include <cstdlib>
 #include <map>
-#include <memory>
 #include <sstream>
 #include <vector>
 
 #include "otp/util/file_descriptor.h"
 #include "program/system/system.h"
+#include "worker/child/user_code.h"
 
 // macOS declares it in no header.
 extern char** environ;  // NOLINT(readability-redundant-declaration)
@@ -39,12 +37,6 @@ struct StackFrame {
   std::string address() const { return file.substr(file.rfind('/') + 1) + "+" + offset; }
 };
 
-std::string demangled_symbol(const char* symbol) {
-  const std::unique_ptr<char, void (*)(void*)> name(
-      abi::__cxa_demangle(symbol, nullptr, nullptr, nullptr), std::free);
-  return std::string(name ? name.get() : symbol).substr(0, kLongestFunctionName);
-}
-
 std::vector<StackFrame> locate_frames(std::span<void* const> frames) {
   std::vector<StackFrame> located;
   for (void* const frame : frames) {
@@ -56,8 +48,9 @@ std::vector<StackFrame> locate_frames(std::span<void* const> frames) {
     offset << "0x" << std::hex
            << reinterpret_cast<std::uintptr_t>(frame) -
                   reinterpret_cast<std::uintptr_t>(info.dli_fbase) - (located.empty() ? 0 : 1);
+    const std::string name = info.dli_sname != nullptr ? demangled(info.dli_sname) : "";
     located.push_back({info.dli_fname != nullptr ? info.dli_fname : "", offset.str(),
-                       info.dli_sname != nullptr ? demangled_symbol(info.dli_sname) : ""});
+                       name.substr(0, kLongestFunctionName)});
   }
   return located;
 }

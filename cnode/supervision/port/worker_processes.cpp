@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "otp/node/ring_time.h"
+#include "otp/supervisor/child_spec.h"
 #include "otp/supervisor/lost_child.h"
 #include "supervision/port/child_stub.h"
 #include "worker/child/native_child.h"
@@ -29,18 +30,6 @@ Term key_of_group(const Worker& worker) {
 
 std::string name_of_group(const Term& key) {
   return key.is_nil() ? "the worker process" : "the worker process of " + to_text(key, 200);
-}
-
-// Returns the module whose class WorkerRegistry::resolve() would look for.
-Term module_of_class(const Term& mfa) {
-  const Term &module = mfa[0], &arguments = mfa[2];
-  const bool takes_module = module.is_atom("supervisorring_server") ||
-                            module.is_atom("gen_server") || module.is_atom("Elixir.GenServer");
-  if (!takes_module) return module;
-
-  const auto first = std::ranges::find_if(arguments.elements(),
-                                          [](const Term& argument) { return argument.is_atom(); });
-  return first != arguments.elements().end() ? *first : module;
 }
 
 // The other requests of a server are innocent if one request is to blame, and are repeated.
@@ -89,9 +78,10 @@ bool WorkerProcesses::handle_input(ProcessContext& context, const Term& input) {
 
 // ---- the starts of children ------------------------------------------------------------------
 
-bool WorkerProcesses::delays_start(ProcessContext& context, const Term& mfa, ProcessWork retry) {
-  const Result<Worker> worker = registry_.empty() ? Error{} : registry_.resolve(mfa);
-  bool waits = !knows_classes_ && (worker || may_be_class(context, mfa));
+bool WorkerProcesses::delays_start(ProcessContext& context, const ChildSpec& spec,
+                                   ProcessWork retry) {
+  const Result<Worker> worker = registry_.empty() ? Error{} : registry_.resolve(spec.start);
+  bool waits = !knows_classes_ && (worker || may_be_class(context, start_target(spec).module));
   if (knows_classes_ && worker) {
     Group& its = group(key_of_group(*worker));
     start_if_due(its, context.time().now);
@@ -103,8 +93,7 @@ bool WorkerProcesses::delays_start(ProcessContext& context, const Term& mfa, Pro
 }
 
 // A class wins over a module, so only the BEAM can say that a child need not wait for the names.
-bool WorkerProcesses::may_be_class(ProcessContext& context, const Term& mfa) {
-  const Term module = module_of_class(mfa);
+bool WorkerProcesses::may_be_class(ProcessContext& context, const Term& module) {
   const auto [known, is_new] = modules_.try_emplace(module, MayBeClass::asked);
   if (!is_new) return known->second != MayBeClass::no;
 

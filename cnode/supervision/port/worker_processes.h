@@ -55,7 +55,7 @@ class WorkerProcesses final : public RemoteWorkers {
   Term status() const;
 
   // ---- as RemoteWorkers ------------------------------------------------------------------------
-  bool delays_start(ProcessContext&, const Term& mfa, ProcessWork retry) override;
+  bool delays_start(ProcessContext&, const ChildSpec&, ProcessWork retry) override;
   bool knows_classes() const override { return knows_classes_; }
   Term port_for(const Worker&) const override;
   std::unique_ptr<Process> make_stub(NativeStart, Term asker, NativeStartContinuation) override;
@@ -97,7 +97,7 @@ class WorkerProcesses final : public RemoteWorkers {
 
   Group& group(const Term& key);
   Group* group_at(const Term& port);
-  bool may_be_class(ProcessContext&, const Term& mfa);
+  bool may_be_class(ProcessContext&, const Term& module);
   void retry_starts(ProcessContext&);
 
   void start_if_due(Group&, Instant now);

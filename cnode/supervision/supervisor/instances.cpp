@@ -498,8 +498,7 @@ void Instances::start_candidate(ProcessContext& context, const Ticket& ticket) {
   if (wanted == nullptr) return;
   const SharedSpec spec = wanted->spec;
   const auto retry = [this, ticket](ProcessContext& own) { start_candidate(own, ticket); };
-  if (native_.remote() != nullptr && native_.remote()->delays_start(context, spec->start, retry))
-    return;
+  if (native_.remote() != nullptr && native_.remote()->delays_start(context, *spec, retry)) return;
 
   wanted->native = settings_.host->kind() == MemberKind::native || has_class_for(workers_, *spec);
   const Candidate fresh = *wanted;

@@ -82,7 +82,7 @@ bool LocalStarts::awaits_worker_process(ProcessContext& context, const SupStart&
     this->start(own, start);
     local_.perform(own);
   };
-  if (!remote->delays_start(context, start.spec->start, retry)) return false;
+  if (!remote->delays_start(context, *start.spec, retry)) return false;
   starts_.try_emplace(start.token);
   return true;
 }

@@ -52,6 +52,13 @@ CodeFault CodeFault::from(const Term& term) {
           .waiting = term[FaultField::kWaiting]};
 }
 
+// A caller without an alias waits for the monitor that its tag names.
+void fail_any_call(ProcessContext& context, const Term& from, const Term& pid, const Term& reason) {
+  const Term &caller = from[0], &tag = from[1];
+  if (!tag.is_reference()) return context.fail_call(from, reason);
+  context.send(caller, tuple(atom("DOWN"), tag, atom("process"), pid, reason));
+}
+
 void fail_faulting_call(ProcessContext& context, const CodeFault& fault) {
   if (fault.call.is_nil()) return;
   const Term &from = fault.call[1], reason = lost::by_own_fault(fault.text);
@@ -59,12 +66,7 @@ void fail_faulting_call(ProcessContext& context, const CodeFault& fault) {
   // The caller of a server repeats its call after every exit, but not after a result.
   if (fault.is_server && ServerCall::from(fault.call[2]).id)
     return context.reply(from, tuple(atom("$served"), atom("none"), server::failed(reason)));
-
-  // A caller without an alias waits for the monitor that its tag names.
-  const Term &caller = from[0], &tag = from[1];
-  if (tag.is_reference())
-    context.send(caller, tuple(atom("DOWN"), tag, atom("process"), fault.pid, reason));
-  else context.fail_call(from, reason);
+  fail_any_call(context, from, fault.pid, reason);
 }
 
 std::optional<std::string> handler_of(const ChildStrand& strand) {

@@ -41,6 +41,8 @@ struct CodeFault {
   static CodeFault from(const Term&);
 };
 
+// Makes a call to `pid` exit with that reason, even if its caller has no alias.
+void fail_any_call(ProcessContext&, const Term& from, const Term& pid, const Term& reason);
 // Makes the call exit with {cpp_fault, Text}, in such a way that its caller does not repeat it.
 void fail_faulting_call(ProcessContext&, const CodeFault&);
 

@@ -48,6 +48,7 @@ struct SupervisedChild {
   Term supervisor = {}, id = {};
 };
 
+struct ChildSpec;
 struct StrandFault;
 class RemoteWorkers;
 
@@ -156,7 +157,7 @@ class RemoteWorkers {
 
   // Returns true if the start needs a process that is not up, or may. `retry` then runs in the
   // calling process when something has changed.
-  virtual bool delays_start(ProcessContext&, const Term& mfa, ProcessWork retry) = 0;
+  virtual bool delays_start(ProcessContext&, const ChildSpec&, ProcessWork retry) = 0;
   virtual bool knows_classes() const = 0;
   virtual Term port_for(const Worker&) const = 0;
   virtual std::unique_ptr<Process> make_stub(NativeStart, Term asker, NativeStartContinuation) = 0;

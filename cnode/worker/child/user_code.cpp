@@ -34,10 +34,10 @@ std::string crash_text(const Term& reason) {
   return to_text(reason, 500) + (type.empty() ? "" : " (" + type + ")");
 }
 
-std::string type_name(const std::type_info& type) {
+std::string demangled(const char* symbol) {
   const std::unique_ptr<char, void (*)(void*)> name(
-      abi::__cxa_demangle(type.name(), nullptr, nullptr, nullptr), std::free);
-  return name ? name.get() : type.name();
+      abi::__cxa_demangle(symbol, nullptr, nullptr, nullptr), std::free);
+  return name ? name.get() : symbol;
 }
 
 }  // namespace supervisorring

@@ -19,7 +19,9 @@ Term reason_of_exception();
 std::string crash_text(const Term& reason);
 // Returns only that type, or "".
 std::string thrown_type(const Term& reason);
-std::string type_name(const std::type_info&);
+// Returns the symbol as it is if it is no mangled name.
+std::string demangled(const char* symbol);
+inline std::string type_name(const std::type_info& type) { return demangled(type.name()); }
 
 // Returns the reason if the callback throws. A fault or a hang is reported under that name.
 template <class Callback>

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "otp/util/overloaded.h"
+#include "worker/child/fault.h"
 #include "worker/child/native_child.h"
 #include "worker/server/server_hints.h"
 #include "worker/server/wall_time.h"
@@ -31,14 +32,6 @@ Duration pause_while_busy(Duration passivate_after, Instant now) {
 
 // An earlier instance may have reported its side rows. No kind of them is notable below this size.
 constexpr std::size_t kManyRowBytes = 2U << 20;
-
-// A caller without an alias waits for the monitor that its tag names.
-void fail_plain_call(ProcessContext& context, const Term& from, const Term& reason) {
-  const Term &caller = from[0], &tag = from[1];
-  if (tag.is_reference())
-    context.send(caller, tuple(atom("DOWN"), tag, atom("process"), context.self(), reason));
-  else context.fail_call(from, reason);
-}
 
 }  // namespace
 
@@ -318,7 +311,7 @@ void ServerFront::send_replies(ProcessContext& context) {
     if (reply.key) context.reply(from, ledger_.served(reply, context.self(), wall_ms(context)));
     else if (const Term* const value = server::reply_in(reply.result)) context.reply(from, *value);
     else if (const Term* const why = server::failure_in(reply.result))
-      fail_plain_call(context, from, *why);
+      fail_any_call(context, from, context.self(), *why);
     else continue;
     child_.rare().deferred.erase(from);
   }

@@ -25,8 +25,7 @@ std::string without_class(const std::vector<ChildSpec>& children,
 }
 
 Share share_of(const Shortfall& known) {
-  if (known.has_fallback && (known.has_some_class || known.has_share) &&
-      !known.holds_stranded_child)
+  if (known.can_decline && (known.has_some_class || known.has_share) && !known.holds_stranded_child)
     return Share::partial;
   return known.runs_on_beam && !known.runs_on_legacy ? Share::none : Share::impossible;
 }

@@ -34,7 +34,7 @@ struct Shortfall {
   // A deploy has changed the module of a child that runs here. An owner hands no child off, so the
   // node has to give its share up until that child has moved with its state.
   bool holds_stranded_child = false;
-  bool has_fallback = false;  // A BEAM can take single children (placement/manager/fallbacks.h).
+  bool can_decline = false;  // A BEAM can take single children (placement/manager/fallbacks.h).
   bool runs_on_beam = false;
   bool runs_on_legacy = false;
 };

@@ -276,7 +276,7 @@ Shortfall JoinGuard::shortfall_of(const SupervisorState& sup) const {
     }
   }
 
-  known.has_fallback =
+  known.can_decline =
       has_beam_owner && all_said_hello && !sup.flags.on_demand && all_know_fallbacks(parts_.peers);
   return known;
 }

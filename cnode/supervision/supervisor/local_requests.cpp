@@ -152,8 +152,8 @@ void LocalRequests::delete_child(ProcessContext& context, const Call& call) {
   carry_out(context, {call.request, asked_by::Code{deleted, request_tag(call.caller)}});
 }
 
-// start_child, answered when the supervisor's list has the child, too. A new child is written down
-// while it starts.
+// This is start_child, but it answers only when the list of children has the spec too. That of a
+// new child is stored while the child starts.
 void LocalRequests::add_child(ProcessContext& context, const Term& from, const Term& spec) {
   if (sup_.flags.on_demand) return context.reply(from, error_answer(atom("on_demand")));
   if (sup_.list->is_void(spec)) return context.reply(from, error_answer(atom("superseded")));
@@ -178,8 +178,8 @@ void LocalRequests::add_child(ProcessContext& context, const Term& from, const T
     added->keep(context);
 }
 
-// What the list says of a child that runs here. One that does not move when a member joins is
-// pinned to this member.
+// Returns the spec for the list of children, as a term and parsed. A child that does not move when
+// a member joins is pinned to this member.
 std::pair<Term, SharedSpec> LocalRequests::to_keep(const Term& spec,
                                                    const SharedSpec& parsed) const {
   if (sup_.flags.rebalance == Rebalance::join || !parsed ||
@@ -204,7 +204,7 @@ std::optional<Term> LocalRequests::answered_at_once(const SupRequest& request) c
   // A child on demand that is not active has nothing but its saved state.
   if ((deletes || request.is(Kind::terminate_child)) && local_.activator().is_passive(request.id))
     return atom("ok");
-  // It was deleted before, but the members' list did not hear of that: who asks again tells it.
+  // An earlier deletion has not reached the list of children. After `ok`, the caller removes it.
   if (deletes && !minority && !sup_.local->find(request.id) && sup_.list->spreads_itself() &&
       sup_.list->keeps(request.id)) {
     // A member that leaves starts nothing, so the child may only be waiting for an owner.

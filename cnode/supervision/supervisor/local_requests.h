@@ -26,8 +26,8 @@ class LocalRequests {
 
   void handle_call(ProcessContext&, const Term& from, const Term& request);
 
-  // A request of this program's own, which its predecessor may have begun. `tag` names it, and
-  // `parsed` is as for Supervisor::call().
+  // Serves a request from within this member. A restarted port program knows by `tag` whether the
+  // last one has begun it. `parsed` is as for Supervisor::call().
   using Answer = std::function<void(ProcessContext&, const Term& result)>;
   void request(ProcessContext&, const Term& tag, const Term& request, Answer then,
                const SharedSpec& parsed = {});

@@ -1,7 +1,7 @@
 // LocalStarts: carries out the starts that a local Supervisor orders, in its process.
 //
-// Each start waits until the store admits it. The ChildHost then takes that of a BEAM child over.
-// That of a C++ child goes through the other phases, as far as they apply.
+// Each start waits until the store admits it. The ChildHost then starts a BEAM child. A C++ child
+// is started here, and goes through those of the other phases that apply to it.
 //
 // Invariants:
 //   - The Supervisor gets one result for each start: started() or start_failed().

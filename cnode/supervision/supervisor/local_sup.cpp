@@ -194,9 +194,9 @@ void LocalSup::exit_child(ProcessContext& context, const SupExitChild& exit) {
               });
 }
 
-// An added child that has ended for good. Others stay in the table, as with OTP's supervisor, and
-// start again when the ring changes, as with the original. In a supervisor without a module all are
-// added: the list may not name yet what ended at once.
+// A dynamic child that has ended for good is deleted. A static one stays in the table, as in OTP,
+// and starts again when the ring changes. A supervisor without a module also deletes a child that
+// has ended before the list of children has got it.
 void LocalSup::forget(ProcessContext& context, const Term& id) {
   if (sup_->is_unlisted(id)) return activator_->forget_passivated(context, id);
   parts_.store.remove_ended(context, {sup_->name, id});

@@ -37,7 +37,7 @@ TEST(JoinCheck, NamesTheFirstClassesThatAreMissingAndCountsTheRest) {
 }
 
 TEST(JoinCheck, ABeamRunsWhatHasNoClassUnlessNoneCan) {
-  const Shortfall ported{.has_some_class = true, .has_fallback = true, .runs_on_beam = true};
+  const Shortfall ported{.has_some_class = true, .can_decline = true, .runs_on_beam = true};
   const auto share_with = [&](bool Shortfall::*fact, bool value) {
     Shortfall changed = ported;
     changed.*fact = value;
@@ -46,9 +46,9 @@ TEST(JoinCheck, ABeamRunsWhatHasNoClassUnlessNoneCan) {
 
   EXPECT_EQ(share_of(ported), Share::partial);
   EXPECT_EQ(share_with(&Shortfall::has_some_class, false), Share::none);
-  EXPECT_EQ(share_with(&Shortfall::has_fallback, false), Share::none);
+  EXPECT_EQ(share_with(&Shortfall::can_decline, false), Share::none);
   EXPECT_EQ(share_with(&Shortfall::holds_stranded_child, true), Share::none);
-  EXPECT_EQ(share_of({.has_share = true, .has_fallback = true}), Share::partial);
+  EXPECT_EQ(share_of({.has_share = true, .can_decline = true}), Share::partial);
   EXPECT_EQ(share_of({.has_some_class = true}), Share::impossible);
   EXPECT_EQ(share_of({.runs_on_beam = true, .runs_on_legacy = true}), Share::impossible);
 }

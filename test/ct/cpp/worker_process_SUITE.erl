@@ -226,6 +226,8 @@ a_stopped_worker_process_stops_no_member(Config) ->
     in(Beam, fun() ->
         OsPid = call(pool, 1, os_pid),
         "" = os:cmd("kill -STOP " ++ integer_to_list(OsPid)),
+        %% The other threads run on until one of them has been scheduled to take the signal.
+        eventually(fun() -> hd(os:cmd("ps -o stat= -p " ++ integer_to_list(OsPid))) end, $T, ?MS),
         ?assertEqual({exit, timeout}, call(pool, 1, os_pid, 2000)),
         ?assertEqual(1, call(in_erlang, {in_erlang, 1}, {run, [{add, 1}]})),
 

@@ -21,12 +21,14 @@ digest() {
   cat "$@" | sha256sum | cut -c 1-12
 }
 
-# Prints the directory of the compiled Elixir modules.
+# Prints the directory of the compiled modules.
 compile_modules() {
+  netns=$root/test/ct/support/netns.erl
   set -- "$here"/lib/*.ex "$here"/lib/*/*.ex
-  target=$out/ebin-$(digest "$@")
+  target=$out/ebin-$(digest "$netns" "$@")
   if [ ! -d "$target" ]; then
     elixirc -pa "$built/_build/default/lib/supervisorring/ebin" -o "$target.$$" "$@" >&2 || exit
+    erlc -o "$target.$$" "$netns" >&2 || exit
     mv "$target.$$" "$target"
   fi
   echo "$target"

@@ -4,6 +4,7 @@ defmodule Chaos.Member do
   all `names/0`. Other events use the members of `all/0` and their successors.
   """
 
+  @compile {:no_warn_undefined, :netns}
   @successors [a: :e, b: :f, c: :g, d: :h, x: :u, y: :v, z: :w]
   @names Keyword.keys(@successors) ++ Keyword.values(@successors) ++ ~w(i j k l m n o p q r s t)a
   @numbers Enum.with_index(@names, 1)
@@ -12,8 +13,8 @@ defmodule Chaos.Member do
   def all, do: Keyword.keys(@successors)
   def successor(member), do: Keyword.fetch!(@successors, member)
   def beam?(member), do: member < :u
-  def address(member), do: "10.77.#{@numbers[member]}.2"
-  def gateway(member), do: "10.77.#{@numbers[member]}.1"
+  def number(member), do: Keyword.fetch!(@numbers, member)
+  def address(member), do: to_string(:netns.address(number(member)))
   def node_name(member), do: :"#{letter(member)}@#{address(member)}"
 
   def of(node),

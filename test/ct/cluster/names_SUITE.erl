@@ -16,22 +16,12 @@ suite() -> [{timetrap, {seconds, 90}}].
 all() -> [a_name_makes_a_ring].
 
 init_per_suite(Config) ->
-    case netns:up(3) of
-        {ok, Net} ->
-            File = filename:join(proplists:get_value(priv_dir, Config), "resolv.conf"),
-            ok = file:write_file(File, ["nameserver ", inet:ntoa(?SERVER),
-                                        "\noptions timeout:1 attempts:1\n"]),
-            With = [{net, Net}, {name_servers, File} | Config],
-            [run(With, I, ["epmd", "-port", integer_to_list(ring_cluster:epmd_port())])
-             || I <- [1, 2, 3]],
-            With;
-        {error, Why} ->
-            {skip, "hosts of their own need root and iproute2: " ++ Why}
-    end.
+    File = filename:join(proplists:get_value(priv_dir, Config), "resolv.conf"),
+    ok = file:write_file(File, ["nameserver ", inet:ntoa(?SERVER),
+                                "\noptions timeout:1 attempts:1\n"]),
+    hosts_kit:with_hosts(3, [{name_servers, File} | Config]).
 
-end_per_suite(Config) ->
-    ring_cluster:stop(),
-    netns:down(proplists:get_value(net, Config)).
+end_per_suite(Config) -> hosts_kit:end_per_suite(Config).
 
 a_name_makes_a_ring(Config) ->
     #{hosts := Hosts} = proplists:get_value(net, Config),

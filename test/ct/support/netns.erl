@@ -1,11 +1,12 @@
-%% Hosts that can be cut from each other: network namespaces, each with loopback and a link to
-%% every other, as on a switch of their own. A cut loses frames in silence, in both directions;
-%% nothing is refused and no connection is closed.
+%% Hosts that can be cut from each other, for the suites and for test/chaos. Each is a network
+%% namespace, and one more, the hub, routes between them. A cut loses packets in silence, in both
+%% directions; nothing is refused and no connection is closed.
 %%
-%% Needs root and iproute2. One namespace more, the hub, holds a bridge for each pair of hosts.
+%% Needs root and iproute2.
 -module(netns).
 
 -export([up/1, down/1, site/2, node_name/3, cut/3, heal/3]).
+-export([add_hosts/2, rules/3, address/1, hub_address/0]).
 
 -type net() :: #{hub := string(), hosts := [string()]}.
 -export_type([net/0]).
@@ -14,12 +15,12 @@
 -spec up(pos_integer()) -> {ok, net()} | {error, string()}.
 up(Count) ->
     Prefix = "sr" ++ os:getpid(),
-    Net = #{hub => Prefix ++ "h", hosts => [Prefix ++ "n" ++ integer_to_list(I)
-                                            || I <- lists:seq(1, Count)]},
+    Hub = Prefix ++ "h",
+    Hosts = [Prefix ++ "n" ++ integer_to_list(I) || I <- lists:seq(1, Count)],
+    Net = #{hub => Hub, hosts => Hosts},
     try
-        [ip(["netns add ", Name]) || Name <- names(Net)],
-        [ip(["-n ", Host, " link set lo up"]) || Host <- maps:get(hosts, Net)],
-        [connect(Net, I, J) || I <- lists:seq(1, Count), J <- lists:seq(I + 1, Count)],
+        ip(["netns add ", Hub]),
+        add_hosts(Hub, lists:enumerate(Hosts)),
         {ok, Net}
     catch
         error:{ip, Command, Said} ->
@@ -28,8 +29,8 @@ up(Count) ->
     end.
 
 -spec down(net()) -> ok.
-down(Net) ->
-    [os:cmd("ip netns del " ++ Name) || Name <- names(Net)],
+down(#{hub := Hub, hosts := Hosts}) ->
+    [os:cmd("ip netns del " ++ Name) || Name <- [Hub | Hosts]],
     ok.
 
 %% For ring_cluster.
@@ -41,40 +42,46 @@ site(#{hosts := Hosts}, I) ->
 node_name(_Net, Name, I) ->
     list_to_atom(Name ++ "@" ++ address(I)).
 
-%% No frame passes between I and J any more.
+%% No packet passes between I and J any more.
 -spec cut(net(), pos_integer(), pos_integer()) -> ok.
-cut(#{hub := Hub}, I, J) ->
-    ip(["-n ", Hub, " link set ", port(I, J), " nomaster"]).
+cut(#{hub := Hub}, I, J) -> rules(Hub, [{I, J}, {J, I}], "add blackhole").
 
 -spec heal(net(), pos_integer(), pos_integer()) -> ok.
-heal(#{hub := Hub}, I, J) ->
-    ip(["-n ", Hub, " link set ", port(I, J), " master ", bridge(I, J)]).
+heal(#{hub := Hub}, I, J) -> rules(Hub, [{I, J}, {J, I}], "del blackhole").
 
-names(#{hub := Hub, hosts := Hosts}) -> [Hub | Hosts].
+%% Creates a namespace for each number and name. The hub reaches it by the device to_NAME.
+-spec add_hosts(string(), [{pos_integer(), string()}]) -> ok.
+add_hosts(Hub, Hosts) ->
+    ip(["netns exec ", Hub, " sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'"]),
+    lists:foreach(fun({I, Host}) -> add_host(Hub, Host, address(I)) end, Hosts).
 
-connect(#{hub := Hub} = Net, I, J) ->
-    ip(["-n ", Hub, " link add ", bridge(I, J), " type bridge"]),
-    ip(["-n ", Hub, " link set ", bridge(I, J), " up"]),
-    plug(Net, I, J),
-    plug(Net, J, I).
+%% Runs `ip rule' with those arguments for the packets from each I to its J, all at once.
+-spec rules(string(), [{I :: pos_integer(), J :: pos_integer()}], string()) -> ok.
+rules(Hub, Pairs, Arguments) ->
+    batch(Hub, [["rule ", Arguments, " from ", address(I), " to ", address(J)] || {I, J} <- Pairs]).
 
-%% I's link to J, and the other end of it in the bridge.
-plug(#{hub := Hub, hosts := Hosts}, I, J) ->
-    Host = lists:nth(I, Hosts),
-    Device = "to" ++ integer_to_list(J),
-    ip(["-n ", Hub, " link add ", port(I, J), " type veth peer name ", Device, " netns ", Host]),
-    ip(["-n ", Hub, " link set ", port(I, J), " master ", bridge(I, J), " up"]),
-    ip(["-n ", Host, " addr add ", address(I), "/32 dev ", Device]),
-    ip(["-n ", Host, " link set ", Device, " up"]),
-    ip(["-n ", Host, " route add ", address(J), "/32 dev ", Device, " src ", address(I)]).
-
+-spec address(pos_integer()) -> string().
 address(I) -> lists:concat(["10.77.0.", I]).
-port(I, J) -> lists:concat(["p", I, "_", J]).
-bridge(I, J) -> lists:concat(["b", min(I, J), "_", max(I, J)]).
 
+-spec hub_address() -> string().
+hub_address() -> address(254).
+
+add_host(Hub, Host, Address) ->
+    ip(["netns add ", Host]),
+    batch(Hub, [["link add to_", Host, " up type veth peer name eth0 netns ", Host],
+                ["address add ", hub_address(), " peer ", Address, " dev to_", Host]]),
+    batch(Host, ["link set lo up",
+                 "link set eth0 up",
+                 ["address add ", Address, " peer ", hub_address(), " dev eth0"],
+                 ["route add default via ", hub_address()]]).
+
+batch(Namespace, Commands) ->
+    ip(["-n ", Namespace, " -batch - <<END\n", lists:join("\n", Commands), "\nEND\n"]).
+
+%% os:cmd/1 also returns what a command writes to its standard error.
 ip(Arguments) ->
     Command = lists:flatten(["ip " | Arguments]),
-    case os:cmd(Command ++ " 2>&1") of
+    case os:cmd(Command) of
         "" -> ok;
         Said -> error({ip, Command, Said})
     end.

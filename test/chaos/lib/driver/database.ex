@@ -4,15 +4,16 @@ defmodule Chaos.Database do
   it on both sides of a cut. A run that promotes has a synchronous standby, and one that restarts
   the pooler has PgBouncer in front of each server.
   """
-  alias Chaos.{Await, Cluster, Machine, Member, Round}
+  alias Chaos.{Await, Cluster, Machine, Round}
 
+  @compile {:no_warn_undefined, :netns}
   @ports [5432, 5433]
   @to_pooler 1000
 
   @doc "Returns the member's `store` setting."
-  def store(%{store: :postgres} = plan, member) do
+  def store(%{store: :postgres} = plan, _member) do
     offset = if has?(plan, :restart_pooler), do: @to_pooler, else: 0
-    hosts = Enum.map_join(ports(plan), ",", &"#{Member.gateway(member)}:#{&1 + offset}")
+    hosts = Enum.map_join(ports(plan), ",", &"#{:netns.hub_address()}:#{&1 + offset}")
     url(hosts) <> if(has?(plan, :promote), do: "?connect_timeout=2", else: "")
   end
 

@@ -1,10 +1,12 @@
 defmodule Chaos.Network do
   @moduledoc """
-  Gives each member a network namespace with its own epmd. The driver's namespace routes between
-  them, so it can cut the members apart and still reach them all.
+  Gives each member a host of `test/ct/support/netns.erl` with its own epmd, and breaks or delays
+  the links. The driver's namespace is the hub, so it reaches all members during any cut.
   """
-  import Chaos.Member, only: [address: 1, gateway: 1]
+  import Chaos.Member, only: [address: 1, number: 1]
 
+  @compile {:no_warn_undefined, :netns}
+  @hub ~c"hub"
   # The routes in this table pass TCP's bare acknowledgements, and are too narrow for any message.
   @narrow 100
   @narrow_mtu 68
@@ -15,20 +17,14 @@ defmodule Chaos.Network do
   @delay_queue_packets 20_000
 
   def create(members) do
-    shell("mount -t tmpfs none /run; echo 1 >/proc/sys/net/ipv4/ip_forward")
+    shell("mount -t tmpfs none /run; ip netns attach #{@hub} $$")
+    :netns.add_hosts(@hub, for(member <- members, do: {number(member), ~c"#{member}"}))
     # A sender that learnt of a narrow route would fragment its packets.
     shell("ip rule add iif lo ipproto 1 blackhole")
 
     for member <- members do
       shell("""
-      ip netns add #{member}
-      ip link add to_#{member} up type veth peer name eth0 netns #{member}
-      ip address add #{gateway(member)}/24 dev to_#{member}
       ip route add #{address(member)} dev to_#{member} table #{@narrow} mtu lock #{@narrow_mtu}
-      ip -n #{member} address add #{address(member)}/24 dev eth0
-      ip -n #{member} link set lo up
-      ip -n #{member} link set eth0 up
-      ip -n #{member} route add default via #{gateway(member)}
       ip netns exec #{member} epmd -daemon
       """)
     end
@@ -40,8 +36,8 @@ defmodule Chaos.Network do
   """
   def delay(member, others, one_way_ms) do
     device = "far_#{member}"
-    # Each device has a routing table of its own, whose number is the code of the member's letter.
-    table = @delay_priority + :binary.first("#{member}")
+    # Each device has a routing table of its own.
+    table = @delay_priority + number(member)
     start_delay_line(device, one_way_ms)
 
     # The packets return from another device than their sender's, which a strict filter refuses.
@@ -133,12 +129,8 @@ defmodule Chaos.Network do
   defp pairs(senders, receivers), do: for(from <- senders, to <- receivers, do: {from, to})
 
   defp add_rules(pairs, action) do
-    lines =
-      for {from, to} <- pairs do
-        "rule add priority #{@cut_priority} from #{address(from)} to #{address(to)} #{action}\n"
-      end
-
-    shell("printf '#{lines}' | ip -batch -")
+    numbers = for {from, to} <- pairs, do: {number(from), number(to)}
+    :netns.rules(@hub, numbers, ~c"add priority #{@cut_priority} #{action}")
   end
 
   defp shell(script) do

@@ -33,8 +33,7 @@ defmodule Chaos.Newcomers.Nodes do
     "incomplete"
   end
 
-  defp store(%{store: :postgres}, member),
-    do: [store: Database.url("#{Member.gateway(member)}:5432")]
+  defp store(%{store: :postgres}, _member), do: [store: Database.url("10.77.0.254:5432")]
 
   defp store(_plan, _member), do: []
 

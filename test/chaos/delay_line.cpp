@@ -3,7 +3,7 @@
 //   delay_line DEVICE MILLISECONDS
 //
 // It prints a line when the device exists, and exits when its standard input ends. It stands in
-// for netem, which not every kernel has. lib/driver/network.ex sets the routes.
+// for netem, which not every kernel has. lib/harness/network.ex sets the routes.
 #include <fcntl.h>
 #include <linux/if.h>
 #include <linux/if_tun.h>

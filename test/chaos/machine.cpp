@@ -1,6 +1,6 @@
 // A library for LD_PRELOAD that gives a process the clock and the disk of a simulated machine.
 //
-// lib/driver/machine.ex controls it through the file `controls` in the directory $CHAOS_MACHINE.
+// lib/harness/machine.ex controls it through the file `controls` in the directory $CHAOS_MACHINE.
 // The wall clock of every program is shifted, but only the files of `ringnode` are on the disk.
 #include <dlfcn.h>
 #include <fcntl.h>

@@ -75,6 +75,12 @@ cli() {
   elixir -pz "$ebin" -e 'Chaos.CLI.main(System.argv())' -- "$@"
 }
 
+# Runs the command $1 of Chaos.CLI with the C++ children of $2.cpp.
+run_class() {
+  workers=$(compile_workers "$built" "$2")
+  cli "$1" "$built" "$workers"
+}
+
 upgrade_from() {
   workers=$(compile_workers "$built" ledger)
   earlier_workers=$(compile_workers "$1" ledger)
@@ -89,6 +95,15 @@ require_store() {
     printf '%s with PostgreSQL\t%s\n' "$1" "$why" >>"${SKIP_REPORT:-/dev/null}"
     [ -n "${SKIP_REPORT:-}" ] && [ -z "${REQUIRE_TEST_TOOLS:-}" ]
     exit
+  fi
+}
+
+require_client() {
+  CHAOS_CLIENT=$(realpath -m "${BUILD:-$root/_build/release}/test/chaos_client")
+  export CHAOS_CLIENT
+  if [ ! -x "$CHAOS_CLIENT" ]; then
+    echo "This class needs a C++ client: run 'make chaos-client'." >&2
+    exit 2
   fi
 }
 
@@ -110,36 +125,23 @@ fi
 
 case ${1:-} in
   chaos)
-    if [ "${CLASS:-}" = supervisor ]; then
-      LEGACY_EBINS=${LEGACY_EBINS:-$(compile_legacy)}
-      export LEGACY_EBINS
-      workers=$(compile_workers "$built" cell)
-      cli supervisor "$built" "$workers"
-      exit
-    fi
-    if [ "${CLASS:-}" = newcomers ]; then
-      require_store chaos
-      workers=$(compile_workers "$built" counter)
-      cli newcomers "$built" "$workers"
-      exit
-    fi
-    if [ "${CLASS:-}" = crashes ]; then
-      workers=$(compile_workers "$built" crashes)
-      cli crashes "$built" "$workers"
-      exit
-    fi
     require_store chaos
-    CHAOS_CLIENT=$(realpath -m "${BUILD:-$root/_build/release}/test/chaos_client")
-    export CHAOS_CLIENT
-    if [ ! -x "$CHAOS_CLIENT" ]; then
-      echo "This class needs a C++ client: run 'make chaos-client'." >&2
-      exit 2
-    fi
-    require_tun
-    CHAOS_DELAY_LINE=$(compile delay_line "$(digest "$here/delay_line.cpp")")
-    export CHAOS_DELAY_LINE
-    workers=$(compile_workers "$built" ledger)
-    cli chaos "$built" "$workers"
+    case ${CLASS:-} in
+      supervisor)
+        LEGACY_EBINS=${LEGACY_EBINS:-$(compile_legacy)}
+        export LEGACY_EBINS
+        run_class supervisor cell
+        ;;
+      newcomers) run_class newcomers counter ;;
+      crashes) run_class crashes crashes ;;
+      *)
+        require_client
+        require_tun
+        CHAOS_DELAY_LINE=$(compile delay_line "$(digest "$here/delay_line.cpp")")
+        export CHAOS_DELAY_LINE
+        run_class chaos ledger
+        ;;
+    esac
     ;;
   deploys)
     for STORE in ${STORE:-embedded postgres}; do

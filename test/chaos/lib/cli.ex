@@ -4,11 +4,11 @@ defmodule Chaos.CLI do
   alias Chaos.Deploys.{Platform, Release}
   alias Chaos.Scenarios
 
-  # These classes have a plan and a driver of their own, and a simpler judge.
+  # These classes draw their plans and play them by modules of their own.
   @classes %{
-    "supervisor" => Chaos.Supervisor,
-    "newcomers" => Chaos.Newcomers,
-    "crashes" => Chaos.Crashes
+    "supervisor" => {Chaos.Supervisor.Plan, Chaos.Supervisor.Script},
+    "newcomers" => {Chaos.Newcomers.Plan, Chaos.Newcomers.Script},
+    "crashes" => {Chaos.Crashes.Plan, Chaos.Crashes.Script}
   }
 
   def main(["chaos", checkout, workers]) do
@@ -29,11 +29,14 @@ defmodule Chaos.CLI do
     build = %{checkout: checkout, workers: workers}
     stores = if class == "newcomers", do: [:embedded, :postgres], else: [:embedded]
     [store | _] = choose("STORE", stores)
-    events = choose("EVENTS", part(class, Plan).events())
+    {plans, script} = @classes[class]
+    events = choose("EVENTS", plans.events())
+    common = %{test: :chaos, class: String.to_atom(class), script: script, store: store}
 
     seeds()
-    |> Enum.map(&Map.put(part(class, Plan).draw(&1, events), :store, store))
-    |> run_all(build, build, &run_class(class, &1))
+    |> Enum.map(&Map.merge(plans.draw(&1, events), common))
+    |> Enum.map(&Map.put(&1, :title, plans.title(&1)))
+    |> run_all(build, build)
     |> finish()
   end
 
@@ -52,7 +55,10 @@ defmodule Chaos.CLI do
 
   def main(["deploys", checkout]) do
     plan = %{
-      checkout: checkout,
+      class: :deploys,
+      script: Chaos.Deploys.Script,
+      build: %{checkout: checkout},
+      rounds: [],
       release: Path.join(option("CHAOS_OUT"), "shop-#{:erlang.phash2(checkout)}"),
       seed: number("SEED", :rand.uniform(1_000_000)),
       store: hd(choose("STORE", [:embedded, :postgres])),
@@ -65,17 +71,7 @@ defmodule Chaos.CLI do
     title = "deploys seed #{plan.seed} (#{plan.store}, #{plan.states} servers)"
     IO.puts("Running #{title} through #{plan.replacements} replacements.")
     Release.build(checkout, plan.release)
-    directory = prepare("deploys-#{plan.seed}-#{plan.store}", plan)
-
-    case isolate(directory, Chaos.Deploys, 600 + 60 * plan.replacements, IO.stream()) do
-      {_output, 0} ->
-        unless option("KEEP"), do: File.rm_rf!(directory)
-        IO.puts("ok #{title}")
-
-      _failed ->
-        IO.puts("FAILED #{title}\nThe logs are in #{directory}.")
-        System.halt(1)
-    end
+    finish([run(Map.put(plan, :title, title), 600 + 60 * plan.replacements, IO.stream())])
   end
 
   def main(["show", directory]), do: finish([judge(directory)])
@@ -89,14 +85,38 @@ defmodule Chaos.CLI do
 
   defp plan(seed, choices), do: Scenarios.plan(seed, choices)
 
-  defp run_all(plans, initial_build, build, run \\ &run/1) do
+  defp run_all(plans, initial_build, build) do
+    defaults = %{script: Chaos.General.Script, initial_build: initial_build, build: build}
+
     plans
-    |> Enum.map(&Map.merge(&1, %{initial_build: initial_build, build: build}))
-    |> Task.async_stream(run, max_concurrency: number("JOBS", 2), timeout: :infinity)
+    |> Enum.map(&Map.merge(defaults, &1))
+    |> Task.async_stream(&run(&1, 600, ""), max_concurrency: number("JOBS", 2), timeout: :infinity)
     |> Enum.map(fn {:ok, result} -> result end)
   end
 
-  defp prepare(run, plan) do
+  # The driver's output goes `into` a string, or into a stream that shows it at once.
+  defp run(plan, limit_s, into) do
+    directory = prepare(plan)
+    options = [cd: directory, stderr_to_stdout: true, into: into]
+
+    case System.cmd(option("CHAOS_ISOLATE"), [Chaos.Cluster.modules(), "#{limit_s}"], options) do
+      {_output, 0} ->
+        result = judge(directory)
+        if result.headings == [] and !option("KEEP"), do: File.rm_rf!(directory)
+        result
+
+      {output, status} ->
+        exit = "#{Report.title(plan)}\nThe driver exited with #{status} in #{directory}.\n"
+        report = if is_binary(output), do: exit <> output, else: exit
+        File.write!("#{directory}/report.txt", report)
+        IO.puts("FAILED #{report}")
+        %{seed: plan.seed, headings: ["The driver failed."], coverage: %{}}
+    end
+  end
+
+  defp prepare(plan) do
+    run = "#{plan[:class] || plan.test}-#{plan.seed}-#{plan[:policy] || plan.store}"
+
     # A seed may pass when it is repeated, so the evidence of its failure must stay.
     directory =
       Stream.iterate(1, &(&1 + 1))
@@ -108,70 +128,17 @@ defmodule Chaos.CLI do
     directory
   end
 
-  defp isolate(directory, driver, seconds, output) do
-    arguments = [Path.dirname(:code.which(__MODULE__)), inspect(driver), "#{seconds}"]
-    options = [cd: directory, stderr_to_stdout: true, into: output]
-    System.cmd(option("CHAOS_ISOLATE"), arguments, options)
-  end
-
-  defp run(plan) do
-    directory = prepare("#{plan[:class] || plan.test}-#{plan.seed}-#{plan.policy}", plan)
-
-    case isolate(directory, Chaos.Driver, 600, "") do
-      {_output, 0} ->
-        result = judge(directory)
-        if result.headings == [] and !option("KEEP"), do: File.rm_rf!(directory)
-        result
-
-      {output, status} ->
-        File.write!("#{directory}/report.txt", [Report.title(plan), "\n", output])
-
-        IO.puts(
-          "FAILED #{Report.title(plan)}\n" <>
-            "The driver exited with #{status} in #{directory}.\n#{output}"
-        )
-
-        %{seed: plan.seed, headings: ["The driver failed."], coverage: %{}}
-    end
-  end
-
-  defp part("crashes", Judge), do: Chaos.Newcomers.Judge
-  defp part(class, name), do: Module.concat(@classes[class], name)
-
-  defp run_class(class, plan) do
-    directory = prepare("#{class}-#{plan.seed}", plan)
-    {output, status} = isolate(directory, part(class, Driver), 600, "")
-    [%{plan: plan} | _] = records = Journal.read(directory)
-    last = List.last(records)
-    crash = if status == 0, do: [], else: [{"The driver failed.", %{at: last.at, status: status}}]
-    findings = part(class, Judge).history(records) ++ crash
-
-    upsets = Enum.count(records, &(&1.type == :upset))
-    seconds = div(last.at - plan.began, 1_000_000)
-    title = "#{part(class, Plan).title(plan)}; #{upsets} steps excused, #{seconds} s\n"
-
-    lines =
-      for {text, record} <- findings,
-          do: "#{Report.time(plan, record.at)} #{text} #{inspect(Map.drop(record, [:at, :type]))}\n"
-
-    if findings == [] do
-      IO.write(["ok ", title])
-      unless option("KEEP"), do: File.rm_rf!(directory)
-    else
-      File.write!("#{directory}/report.txt", [title, lines, output])
-      IO.puts(["FAILED ", title, Enum.take(lines, 5), output, "The logs are in #{directory}.\n"])
-    end
-
-    %{seed: plan.seed, headings: findings |> Enum.map(&elem(&1, 0)) |> Enum.uniq()}
-  end
-
   defp judge(directory) do
     %{plan: plan} = history = directory |> Journal.read() |> History.new()
     violations = Checker.check(history)
-    operations = length(History.all(history, :operation))
     seconds = div(List.last(history.all).at - plan.began, 1_000_000)
 
-    title = "#{Report.title(plan)}; #{operations} operations, #{seconds} s\n"
+    counts =
+      for {type, noun} <- [operation: "operations", upset: "steps excused"],
+          [_ | _] = records <- [History.all(history, type)],
+          do: "#{length(records)} #{noun}, "
+
+    title = "#{Report.title(plan)}; #{counts}#{seconds} s\n"
 
     if violations == [] do
       IO.write(["ok ", title])

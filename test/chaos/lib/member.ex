@@ -15,7 +15,10 @@ defmodule Chaos.Member do
   def beam?(member), do: member < :u
   def number(member), do: Keyword.fetch!(@numbers, member)
   def address(member), do: to_string(:netns.address(number(member)))
-  def node_name(member), do: :"#{letter(member)}@#{address(member)}"
+
+  @doc "A node without a host of its own, such as a pod, goes by its node name."
+  def node_name(member) when member in @names, do: :"#{letter(member)}@#{address(member)}"
+  def node_name(node), do: node
 
   def of(node),
     do: node |> Atom.to_string() |> String.first() |> String.downcase() |> String.to_atom()

@@ -6,6 +6,8 @@ defmodule Chaos.Report do
 
   def time(plan, at), do: :erlang.float_to_binary((at - plan.began) / 1.0e6, decimals: 4)
 
+  def title(%{title: title}), do: title
+
   def title(plan) do
     rounds = Enum.map_join(plan.rounds, ", ", &events/1)
     states = if plan.states > 0, do: ", #{plan.states} states"
@@ -59,7 +61,7 @@ defmodule Chaos.Report do
 
     records =
       Enum.flat_map(
-        [:event, :boot, :halt, :drain_refused, :slow_syncs, :flips, :unsynced],
+        [:step, :upset, :event, :boot, :halt, :drain_refused, :slow_syncs, :flips, :unsynced],
         &History.all(history, &1)
       )
 
@@ -86,7 +88,7 @@ defmodule Chaos.Report do
   defp traits(history, id, records) do
     child =
       Enum.find(
-        history.plan.children,
+        Map.get(history.plan, :children, []),
         %{kind: Enum.find_value(records, & &1[:kind])},
         &(&1.id == id)
       )
@@ -119,6 +121,7 @@ defmodule Chaos.Report do
     )
   end
 
+  defp field(_plan, :seen, seen), do: inspect(seen)
   defp field(plan, :began, at), do: time(plan, at)
   defp field(plan, :instance, {member, started}), do: "#{member}/#{time(plan, started)}"
 

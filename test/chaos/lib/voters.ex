@@ -96,6 +96,7 @@ defmodule Chaos.Voters do
     for holder <- holders, do: {voters, holder}
   end
 
-  defp subsets(members),
+  @spec subsets([atom()]) :: [[atom()]]
+  def subsets(members),
     do: Enum.reduce(members, [[]], fn member, all -> all ++ Enum.map(all, &[member | &1]) end)
 end

@@ -3,19 +3,19 @@ defmodule Chaos.DeploysTest do
   alias Chaos.Deploys.{Growth, Tally}
 
   test "an acknowledged increment counts exactly once" do
-    assert {:ok, tally} = Tally.replied(%{}, 7, 1, 8, 0)
-    assert {:ok, _} = Tally.replied(tally, 7, 0, 8, 1)
-    assert {:error, "An update was lost" <> _} = Tally.replied(tally, 7, 1, 8, 1)
-    assert {:error, "An update was doubled" <> _} = Tally.replied(tally, 7, 1, 10, 1)
+    assert {:ok, tally} = Tally.replied(Tally.new(7), 1, 8, 0)
+    assert {:ok, _} = Tally.replied(tally, 0, 8, 1)
+    assert {:wrong, "A child has answered without its state." <> _} = Tally.replied(tally, 1, 8, 1)
+    assert {:wrong, "A call counted twice." <> _} = Tally.replied(tally, 1, 10, 1)
   end
 
   test "a failed increment counts at most once, and not after it has expired" do
-    tally = Tally.failed(%{}, 7, 0)
-    assert {:error, _} = Tally.replied(tally, 7, 0, 9, 1)
-    assert {:ok, counted} = Tally.replied(tally, 7, 0, 8, 1)
-    assert {:error, _} = Tally.replied(counted, 7, 0, 9, 2)
-    assert {:ok, expired} = Tally.replied(tally, 7, 0, 7, 60_000)
-    assert {:error, _} = Tally.replied(expired, 7, 0, 8, 60_001)
+    tally = Tally.failed(Tally.new(7), 0)
+    assert {:wrong, _} = Tally.replied(tally, 0, 9, 1)
+    assert {:ok, counted} = Tally.replied(tally, 0, 8, 1)
+    assert {:wrong, _} = Tally.replied(counted, 0, 9, 2)
+    assert {:ok, expired} = Tally.replied(tally, 0, 7, 60_000)
+    assert {:wrong, _} = Tally.replied(expired, 0, 8, 60_001)
   end
 
   test "steady growth of time or memory fails a run, and one slow deploy does not" do

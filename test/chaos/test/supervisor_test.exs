@@ -1,10 +1,10 @@
 defmodule Chaos.SupervisorTest do
   use ExUnit.Case, async: true
 
-  alias Chaos.Supervisor.Judge
+  alias Chaos.Check.Supervision
 
   defp instance(id, member, argument), do: %{id: id, member: member, argument: argument}
-  defp findings(records), do: for({_text, record} <- Judge.history(records), do: record.at)
+  defp findings(records), do: Enum.map(Chaos.Fixture.findings(:supervisor, records), & &1.at)
 
   test "each wanted child runs once, with the current argument" do
     instances =
@@ -13,7 +13,7 @@ defmodule Chaos.SupervisorTest do
 
     wanted = Map.new([:right, :old, :excused, :twice, :missing], &{&1, 2})
 
-    assert Judge.placement(instances, wanted, [:legacy]) == [
+    assert Supervision.placement(instances, wanted, [:legacy]) == [
              {:runs_nowhere, :missing},
              {:runs_twice, :twice},
              {:unwanted, :removed, :b},
@@ -23,20 +23,20 @@ defmodule Chaos.SupervisorTest do
 
   test "a deleted child starts again only on request" do
     assert findings([
-             %{type: :deleted, id: 1, at: 1, amid_fault: false},
-             %{type: :init, id: 1, at: 2},
-             %{type: :requested, id: 1, at: 3},
-             %{type: :init, id: 1, at: 4}
+             %{type: :deleted, id: 1, amid_fault: false},
+             %{type: :init, id: 1},
+             %{type: :requested, id: 1},
+             %{type: :init, id: 1}
            ]) == [2]
   end
 
   test "a legacy node's false alarm excuses only its own step, and no stall" do
     assert findings([
-             %{type: :reply, reply: :ok, expected: :error, at: 1},
-             %{type: :state, value: 0, expected: 1, at: 3},
-             %{type: :stall, what: "it settles", at: 4},
-             %{type: :upset, from: 2, at: 5},
-             %{type: :state, value: 0, expected: 1, at: 6}
-           ]) == [1, 4, 6]
+             %{type: :reply, reply: :ok, expected: :error},
+             %{type: :state, value: 0, expected: 1},
+             %{type: :stall, rule: :progress, what: "it settles"},
+             %{type: :upset, from: 2},
+             %{type: :state, value: 0, expected: 1}
+           ]) == [1, 3, 5]
   end
 end

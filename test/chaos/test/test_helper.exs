@@ -30,6 +30,14 @@ defmodule Chaos.Fixture do
     |> Enum.uniq()
   end
 
+  @doc "Returns the violations in a class with the resident `:e`. The records come at 1, 2, 3..."
+  def findings(class, records) do
+    [%{type: :plan, plan: %{test: :chaos, class: class, residents: [:e]}} | records]
+    |> Enum.with_index(&Map.put(&1, :at, &2))
+    |> History.new()
+    |> Checker.check()
+  end
+
   def round(policy, events, members \\ [:a, :b, :c]) do
     %Round{
       policy: policy,

@@ -1,11 +1,29 @@
 defmodule Chaos.Checker do
-  @moduledoc "Judges a history by the rules in README.md. It is a pure function of the records."
+  @moduledoc "Judges a run of any class by the rules in README.md, from its records alone."
   alias Chaos.Check.{Epochs, Holder, Loss, Members, Once, Progress, Stored, Transfers, Writes}
-  alias Chaos.Check.{Far, Health, Order}
+  alias Chaos.Check.{Counters, Far, Health, Order, Supervision}
   alias Chaos.{History, Round}
 
   @doc "Returns the violations, oldest first."
-  def check(history) do
+  def check(history),
+    do: history.plan[:class] |> violations(history) |> Enum.sort_by(& &1.at)
+
+  defp violations(:supervisor, history) do
+    found = Supervision.check(history) ++ Health.check(history)
+    Members.stalls(history) ++ Enum.reject(found, &Supervision.excused?(history, &1))
+  end
+
+  # Their other nodes have mistakes, or crash on purpose.
+  defp violations(class, history) when class in [:newcomers, :crashes] do
+    exits = Members.exits(history, &(&1 in history.plan.residents))
+    Members.stalls(history) ++ exits ++ Counters.check(history)
+  end
+
+  # Its callers judge each reply at once, since a run can take hours.
+  defp violations(:deploys, history),
+    do: Members.stalls(history) ++ Members.exits(history, fn _pod -> true end)
+
+  defp violations(_general, history) do
     per_child =
       for own <- History.per_child(history),
           check <- child_checks(own.child),
@@ -14,7 +32,7 @@ defmodule Chaos.Checker do
 
     run_checks = [Members, Progress, Stored, Transfers, Health, Far]
     per_run = Enum.flat_map(run_checks, & &1.check(history))
-    Enum.sort_by(per_child ++ per_run ++ idle_children_spared(history), & &1.at)
+    per_child ++ per_run ++ idle_children_spared(history)
   end
 
   defp child_checks(%{on_demand: true}), do: [Loss, Once, Writes, Order]

@@ -39,20 +39,17 @@ defmodule Chaos.Check.Health do
           Enum.any?(Round.types(round), &(&1 not in @graceful)),
           do: round.began..round.ended
 
-    samples = all(history, :health)
-
-    for {text, record} <- judge(samples, outcomes ++ all(history, :outcome), faults, crashes),
-        do: violation(:health, text, [record])
+    judge(all(history, :health), outcomes ++ all(history, :outcome), faults, crashes)
   end
 
   # In an upgrade, some members have the rules of the earlier release.
   def check(_history), do: []
 
   @doc """
-  Returns pairs of a sentence and a record. `faults` are the spans of time in which work that no
-  caller sees may fail, and `crashes` are the deliberate bad requests.
+  Returns the violations. `faults` are the spans of time in which work that no caller sees may fail,
+  and `crashes` are the deliberate bad requests.
   """
-  @spec judge([map()], [map()], [Range.t()], [map()]) :: [{String.t(), map()}]
+  @spec judge([map()], [map()], [Range.t()], [map()]) :: [map()]
   def judge(samples, outcomes, faults, crashes) do
     failures = for %{ok?: false} = outcome <- outcomes, do: outcome.began..outcome.at
     unnoticed(samples, outcomes) ++ unfounded(samples, faults ++ failures, crashes)
@@ -64,7 +61,7 @@ defmodule Chaos.Check.Health do
         last = List.last(streak),
         last.at - first.at >= @noticed_within,
         not Enum.any?(samples, &(&1.at in first.at..last.at and explains_failures?(&1))),
-        do: {"Calls kept failing, and no member said so.", last}
+        do: violation(:health, "Calls kept failing, and no member said so.", [last])
   end
 
   # The bad requests and children of the load must not stand in for another problem.
@@ -93,6 +90,6 @@ defmodule Chaos.Check.Health do
         span = (sample.at - seconds * @second)..sample.at,
         Enum.all?(troubles, &Range.disjoint?(&1, span)),
         cause != :servers_failing or Enum.count(crashes, &(&1.began in span)) < 10,
-        do: {"A member reported #{cause}, although nothing had failed.", sample}
+        do: violation(:health, "A member reported #{cause}, although nothing had failed.", [sample])
   end
 end

@@ -4,17 +4,26 @@ defmodule Chaos.Check.Members do
   alias Chaos.{Member, Round}
 
   def check(history) do
-    stalls =
-      for stall <- all(history, :stall),
-          not queued?(history, stall),
-          do: violation(stall.rule, "It took too long until #{stall.what}.", [stall])
-
     restarts =
       for line <- all(history, :intensity),
           do: violation(3, "A supervisor reached its restart intensity.", [line])
 
-    stalls ++
-      restarts ++ Enum.flat_map(all(history, :halt), &judge_exit(history, &1)) ++ drops(history)
+    stalls(history) ++ restarts ++ exits(history, fn _member -> true end) ++ drops(history)
+  end
+
+  @doc "Returns the waits and demands of the script that were not met."
+  def stalls(history) do
+    for stall <- all(history, :stall),
+        not queued?(history, stall),
+        do: violation(stall.rule, "It never came true that #{stall.what}.", [stall])
+  end
+
+  @doc "Checks the exits of those members that the function selects."
+  def exits(history, selected?) do
+    for halt <- all(history, :halt),
+        selected?.(halt.member),
+        violation <- judge_exit(history, halt),
+        do: violation
   end
 
   # On slow disks a plain child saves less often than the load arrives, so a probe waits in its

@@ -3,9 +3,8 @@ defmodule Chaos.Crashes.Bystanders do
   The counters that work during the faults of the class `crashes`. Each member has one of each kind
   that it can run, and each counter has one caller.
   """
-  alias Chaos.{Await, Cluster, Journal, Member}
+  alias Chaos.{Await, Callers, Cluster, Journal}
   alias Chaos.Crashes.Plan
-  alias Chaos.Newcomers.Callers
 
   @timeout_ms 10_000
 
@@ -21,11 +20,8 @@ defmodule Chaos.Crashes.Bystanders do
 
   @doc "Returns the first id that the function makes of a number, and that the member owns."
   def owned(supervisor, member, make_id) do
-    owned? = &(ask(:find, [supervisor, &1]) == Member.node_name(member))
-
     Await.until("#{member} owns an id of #{inspect(supervisor)}", fn ->
-      id = 1..100 |> Stream.map(make_id) |> Enum.find(owned?)
-      if id, do: {:ok, id}, else: :none
+      with [id] <- Cluster.owned(:e, supervisor, member, Enum.map(1..100, make_id)), do: {:ok, id}
     end)
   end
 
@@ -56,12 +52,11 @@ defmodule Chaos.Crashes.Bystanders do
   def during(plan, round, counters, fun) do
     before = Enum.map(counters, &read/1)
     targets = for counter <- counters, do: {counter.supervisor, counter.id}
-    :ok = Cluster.call(:f, Callers, :start, [targets, [:call], @timeout_ms])
-    fun.(before)
-    replies = Cluster.call(:f, Callers, :stop, [], 3 * @timeout_ms)
 
-    for %{id: id} = old <- before,
-        do: check(plan, round, old, read(old), for({^id, way, r} <- replies, do: {way, r}))
+    {_, replies} =
+      Callers.increment_during(:f, targets, [:call], @timeout_ms, fn -> fun.(before) end)
+
+    for old <- before, do: check(plan, round, old, read(old), replies[{old.supervisor, old.id}])
   end
 
   defp read(counter) do
@@ -74,24 +69,13 @@ defmodule Chaos.Crashes.Bystanders do
 
   defp check(plan, round, %{id: id} = old, new, replies) do
     {answered, failed} = Enum.split_with(replies, fn {_way, reply} -> is_integer(reply) end)
+    span = [from: old.value, to: new.value, replies: answered, in_doubt: length(failed)]
+    Journal.record(:span, [id: id] ++ span)
 
-    counts = [from: old.value, to: new.value, replies: answered]
-    Journal.record(:counter, [id: id, round: round] ++ counts)
-
-    demand = &Await.expect(0, "#{inspect(id)} #{&1} (#{Plan.describe(round)})", &2)
-
-    demand.("counts no call twice", fn ->
-      if new.value <= old.value + length(replies), do: :ok, else: {old, new, length(replies)}
-    end)
-
-    demand.("answers each call", fn ->
-      with [] <- for({_, {:failed, why}} <- failed, not excused?(plan, round, old, why), do: why),
-           do: :ok
-    end)
-
-    demand.("keeps its pid", fn ->
-      if new.pid == old.pid or restarts?(plan, round, old), do: :ok, else: {old.pid, new.pid}
-    end)
+    demand = &Await.demand("#{inspect(id)} #{&1} (#{Plan.describe(round)})", &2, &3)
+    reasons = for {_, {:failed, why}} <- failed, not excused?(plan, round, old, why), do: why
+    demand.("answers each call", reasons, &(&1 == []))
+    demand.("keeps its pid", new.pid, &(&1 == old.pid or restarts?(plan, round, old)))
   end
 
   defp restarts?(plan, round, counter) do

@@ -1,13 +1,16 @@
 defmodule Chaos.Deploys.Platform do
   @moduledoc """
   Replaces pods with nothing but signals and the readiness probe. It never sleeps to let the ring
-  settle. A pod that does not get ready or stop cleanly throws `{:failed, text}`.
+  settle.
   """
+  alias Chaos.{Await, Cluster}
   alias Chaos.Deploys.{Pod, Traffic}
 
   @graceful [:roll, :rename, :blue_green, :scale, :job, :recreate]
   @ready_limit_ms 60_000
   @probe_period_ms 50
+  # This is longer than the default leave timeout.
+  @grace_period_ms 45_000
 
   @spec kinds() :: [atom()]
   def kinds, do: @graceful ++ [:spot, :reschedule, :comeback]
@@ -28,16 +31,16 @@ defmodule Chaos.Deploys.Platform do
 
   def deploy(:blue_green, blue, plan) do
     green = start(Enum.map(blue, &Pod.new(&1.kind)), plan)
-    blue |> stop(:TERM) |> delete_volumes()
+    blue |> stop(:stop) |> delete_volumes()
     green
   end
 
-  def deploy(:recreate, pods, plan), do: pods |> stop(:TERM) |> rename() |> start(plan)
+  def deploy(:recreate, pods, plan), do: pods |> stop(:stop) |> rename() |> start(plan)
 
   def deploy(:scale, pods, plan) do
     all = pods ++ start([Pod.new(:beam), Pod.new(:beam)], plan)
     surplus = all |> Enum.filter(&(&1.kind == :beam)) |> Enum.take_random(2)
-    surplus |> stop(:TERM) |> delete_volumes()
+    surplus |> stop(:stop) |> delete_volumes()
     all -- surplus
   end
 
@@ -47,15 +50,15 @@ defmodule Chaos.Deploys.Platform do
   end
 
   def deploy(:spot, [old | others], plan) do
-    [old] |> stop(:KILL) |> delete_volumes()
+    [old] |> stop(:kill) |> delete_volumes()
     others ++ start([Pod.new(old.kind)], plan)
   end
 
   def deploy(:reschedule, [old | others], plan),
-    do: others ++ ([old] |> stop(:KILL) |> rename() |> start(plan))
+    do: others ++ ([old] |> stop(:kill) |> rename() |> start(plan))
 
   def deploy(:comeback, [old | others], plan) do
-    stop([old], :KILL)
+    stop([old], :kill)
     new = start([Pod.new(old.kind)], plan)
     visit(old, plan)
     others ++ new
@@ -79,9 +82,9 @@ defmodule Chaos.Deploys.Platform do
 
     for {%{kind: :beam, node: node}, :ok} <- ready, do: Traffic.add(node)
 
-    with [{pod, {:error, why}} | _] <- waiting do
-      if System.monotonic_time(:millisecond) > deadline,
-        do: throw({:failed, "#{pod.node} did not get ready: #{inspect(why)}"})
+    with [{pod, why} | _] <- waiting do
+      if System.monotonic_time(:millisecond) > deadline or not Cluster.running?(pod.node),
+        do: Await.give_up("#{pod.node} is ready", why)
 
       Process.sleep(@probe_period_ms)
       probe(Enum.map(waiting, &elem(&1, 0)), deadline)
@@ -92,18 +95,15 @@ defmodule Chaos.Deploys.Platform do
   defp visit(pod, plan) do
     started = start([pod], plan)
     Process.sleep(200)
-    started |> stop(:TERM) |> delete_volumes()
+    started |> stop(:stop) |> delete_volumes()
   end
 
-  defp stop(pods, signal) do
-    Enum.each(pods, &Traffic.remove(&1.node))
-    Pod.signal(pods, signal)
-
-    for pod <- pods,
-        status = Pod.await_exit(pod),
-        signal == :TERM and status != 0,
-        do: throw({:failed, "#{pod.node} exited with status #{status} after SIGTERM."})
-
+  defp stop(pods, how) do
+    nodes = Enum.map(pods, & &1.node)
+    Enum.each(nodes, &Traffic.remove/1)
+    Cluster.stop(nodes, how)
+    Enum.each(nodes, &File.rm("dns/#{&1}"))
+    Await.exited(nodes, @grace_period_ms)
     pods
   end
 

@@ -1,11 +1,8 @@
 defmodule Chaos.Deploys.Pod do
-  @moduledoc """
-  One node as a platform sees it: a process with a volume, which takes signals and has a readiness
-  probe. Only the process that has started a pod can wait for it.
-  """
-  alias Chaos.{Database, Readme}
+  @moduledoc "One node as a platform sees it: a command with a volume and a readiness probe."
+  alias Chaos.{Cluster, Database, Readme}
 
-  defstruct [:kind, :node, :volume, :probe, :port, inherits?: false]
+  defstruct [:kind, :node, :volume, :probe, inherits?: false]
 
   @type kind :: :beam | :cpp
   @type t :: %__MODULE__{
@@ -13,12 +10,8 @@ defmodule Chaos.Deploys.Pod do
           node: node(),
           volume: Path.t(),
           probe: :inet.port_number(),
-          port: port() | nil,
           inherits?: boolean()
         }
-
-  # This is longer than the default leave timeout.
-  @grace_period_ms 45_000
 
   @doc "Returns a pod with an empty volume and a new name, which may sort anywhere."
   @spec new(kind()) :: t()
@@ -39,41 +32,14 @@ defmodule Chaos.Deploys.Pod do
   def start(pod, plan) do
     if pod.kind == :beam, do: File.touch!("dns/#{pod.node}")
     store = if plan.store == :postgres, do: ["SUPERVISORRING_STORE=#{Database.url()}"], else: []
-    command = ["POD=#{pod.node}", "RELEASE_COOKIE=#{Node.get_cookie()}" | command(pod, plan)]
-    arguments = ["-c", ~s(exec env "$@" >>"$0" 2>&1), "#{pod.node}.log"] ++ store ++ command
-    %{pod | port: Port.open({:spawn_executable, "/bin/sh"}, [:exit_status, args: arguments])}
-  end
-
-  @doc "SIGTERM goes to the main process of each pod, and SIGKILL to all of its processes."
-  @spec signal([t()], :TERM | :KILL) :: :ok
-  def signal(pods, signal) do
-    Enum.each(pods, &check_running/1)
-    others = if signal == :KILL, do: Enum.flat_map(pods, &processes/1), else: []
-    pids = Enum.uniq(Enum.map(pods, &main_process/1) ++ others)
-    System.cmd("sh", ["-c", "kill -#{signal} #{Enum.join(pids, " ")}"], stderr_to_stdout: true)
-    Enum.each(pods, &File.rm("dns/#{&1.node}"))
-  end
-
-  @doc "Returns the exit status."
-  @spec await_exit(t()) :: non_neg_integer()
-  def await_exit(%{port: port} = pod) do
-    receive do
-      {^port, {:exit_status, status}} -> status
-    after
-      @grace_period_ms -> throw({:failed, "#{pod.node} did not exit within its grace period."})
-    end
+    environment = ["RELEASE_COOKIE=#{Node.get_cookie()}" | store]
+    Cluster.launch(plan, pod.node, environment ++ command(pod, plan))
+    pod
   end
 
   @doc "Returns `:ok`, or why the pod is not ready."
-  @spec readiness(t()) :: :ok | {:error, term()}
-  def readiness(pod) do
-    check_running(pod)
-
-    case get(pod, "/health/ready") do
-      {200, _body} -> :ok
-      {_status, why} -> {:error, why}
-    end
-  end
+  @spec readiness(t()) :: :ok | {pos_integer() | :error, term()}
+  def readiness(pod), do: with({200, _body} <- get(pod, "/health/ready"), do: :ok)
 
   @spec get(t(), String.t()) :: {pos_integer(), binary()} | {:error, term()}
   def get(pod, path) do
@@ -87,7 +53,7 @@ defmodule Chaos.Deploys.Pod do
   @doc "Returns the resident memory in KiB of the pod's BEAM and `ringnode`, by program."
   @spec memory(t()) :: [{String.t(), non_neg_integer()}]
   def memory(pod) do
-    for pid <- processes(pod),
+    for pid <- Cluster.processes([pod.node]),
         {:ok, status} <- [File.read("/proc/#{pid}/status")],
         [_, name, kib] <- [Regex.run(~r/^Name:\s+(beam.smp|ringnode).*RssAnon:\s+(\d+)/s, status)],
         do: {name, String.to_integer(kib)}
@@ -109,9 +75,9 @@ defmodule Chaos.Deploys.Pod do
   end
 
   defp command(%{kind: :cpp} = pod, plan) do
-    ["#{plan.checkout}/priv/ringnode", "run", "--data-dir", pod.volume] ++
+    ["#{plan.build.checkout}/priv/ringnode", "run", "--data-dir", pod.volume] ++
       ["--http", "127.0.0.1:#{pod.probe}"] ++
-      flags(Readme.arguments(plan.checkout, "ringnode run"), pod, plan)
+      flags(Readme.arguments(plan.build.checkout, "ringnode run"), pod, plan)
   end
 
   defp flags(["--name", _ | rest], pod, plan),
@@ -125,24 +91,4 @@ defmodule Chaos.Deploys.Pod do
 
   defp flags([other | rest], pod, plan), do: [other | flags(rest, pod, plan)]
   defp flags([], _pod, _plan), do: []
-
-  defp check_running(%{port: port} = pod) do
-    receive do
-      {^port, {:exit_status, status}} ->
-        throw({:failed, "#{pod.node} exited by itself, with status #{status}."})
-    after
-      0 -> :ok
-    end
-  end
-
-  defp main_process(pod), do: "#{elem(Port.info(pod.port, :os_pid), 1)}"
-
-  # The run has its own PID namespace, so /proc lists only its processes.
-  defp processes(pod) do
-    for pid <- File.ls!("/proc"),
-        pid =~ ~r/^\d+$/,
-        {:ok, environment} <- [File.read("/proc/#{pid}/environ")],
-        String.contains?(environment, "POD=#{pod.node}\0"),
-        do: pid
-  end
 end

@@ -41,7 +41,7 @@ defmodule Chaos.Deploys.Release do
       "config/runtime.exs" => Readme.config(checkout) <> @platform,
       "page.cpp" => Readme.block(checkout, "cpp", "add<Page>"),
       "lib/page.ex" => server,
-      "lib/discovery.ex" => File.read!(Path.join(__DIR__, "../node/discovery.ex")),
+      "lib/discovery.ex" => File.read!(Path.join(__DIR__, "../harness/discovery.ex")),
       "lib/shop.ex" => application(children)
     }
   end

@@ -1,37 +1,32 @@
 defmodule Chaos.Deploys.Tally do
   @moduledoc """
-  The values that counters with a single caller may have. Each counter starts at its id. A failed
-  increment may count once, until the server would refuse it as expired.
+  The values that a counter with a single caller may have. A failed increment may count once, until
+  the server would refuse it as expired.
   """
+  alias Chaos.Check.Counters
 
-  @type id :: pos_integer()
-  @type t :: %{id() => {value :: integer(), failed_at_ms :: [integer()]}}
+  @type t :: {value :: integer(), failed_at_ms :: [integer()]}
 
   @doubt_ms 35_000
 
-  @spec failed(t(), id(), integer()) :: t()
-  def failed(tally, id, now_ms) do
-    {value, doubts} = entry(tally, id)
-    Map.put(tally, id, {value, doubts ++ [now_ms]})
-  end
+  @spec new(integer()) :: t()
+  def new(value), do: {value, []}
+
+  @spec failed(t(), integer()) :: t()
+  def failed({value, doubts}, now_ms), do: {value, doubts ++ [now_ms]}
 
   @doc "Judges the reply to a call that began at `began_ms` and added `step`."
-  @spec replied(t(), id(), 0 | 1, integer(), integer()) :: {:ok, t()} | {:error, String.t()}
-  def replied(tally, id, step, reply, began_ms) do
-    {value, doubts} = entry(tally, id)
+  @spec replied(t(), 0 | 1, integer(), integer()) :: {:ok, t()} | {:wrong, String.t()}
+  def replied({value, doubts}, step, reply, began_ms) do
+    replies = List.duplicate({:call, reply}, step)
 
-    case reply - (value + step) do
-      extra when extra < 0 ->
-        {:error, "An update was lost: counter #{id} is #{reply}, not #{value + step}."}
+    case Counters.verdict(%{from: value, to: reply, replies: replies, in_doubt: length(doubts)}) do
+      nil ->
+        uncounted = Enum.drop(doubts, reply - value - step)
+        {:ok, {reply, Enum.filter(uncounted, &(began_ms - &1 < @doubt_ms))}}
 
-      extra when extra > length(doubts) ->
-        {:error, "An update was doubled: counter #{id} is #{reply}, not #{value + step}."}
-
-      extra ->
-        open = doubts |> Enum.drop(extra) |> Enum.filter(&(began_ms - &1 < @doubt_ms))
-        {:ok, Map.put(tally, id, {reply, open})}
+      text ->
+        {:wrong, "#{text} It is #{reply}, not #{value + step}."}
     end
   end
-
-  defp entry(tally, id), do: Map.get(tally, id, {id, []})
 end

@@ -4,27 +4,19 @@ defmodule Chaos.Deploys.Traffic do
   BEAM node, with the default timeout and no retry. A tenth of its calls go to any stored server,
   and the others to a few busy ones.
   """
-  use GenServer
+  alias Chaos.Callers
   alias Chaos.Deploys.Tally
 
   @callers 8
   @busy_ids 8
-  @pause_ms 80
+  @gaps_ms 1..160
 
   @typedoc "A call has `:failed` if its node stayed, and was `:cut_off` if that got a signal."
   @type outcome :: {:ok, ms :: integer()} | {:failed | :cut_off | :wrong, String.t()}
 
-  @doc "Creates the table of ready nodes."
-  @spec create() :: atom()
-  def create, do: :ets.new(__MODULE__, [:named_table])
-
-  @spec start(map()) :: [pid()]
-  def start(plan) do
-    for first <- 1..min(@callers, plan.states) do
-      {:ok, caller} = GenServer.start_link(__MODULE__, {plan.seed, first..plan.states//@callers})
-      caller
-    end
-  end
+  @doc "Creates the tables of ready nodes and of tallies."
+  @spec create() :: :ok
+  def create, do: Enum.each([__MODULE__, Tally], &:ets.new(&1, [:named_table, :public]))
 
   @spec add(node()) :: true
   def add(node), do: :ets.insert(__MODULE__, {node})
@@ -32,57 +24,39 @@ defmodule Chaos.Deploys.Traffic do
   @spec remove(node()) :: true
   def remove(node), do: :ets.delete(__MODULE__, node)
 
-  @doc """
-  Returns the outcomes since the last request. The callers first finish their `:open` calls, or also
-  increment their `:busy` counters, or read `:all` of their counters.
-  """
-  @spec outcomes([pid()], :open | :busy | :all) :: [outcome()]
-  def outcomes(callers, scope) do
-    callers
-    |> Enum.map(&Task.async(GenServer, :call, [&1, scope, :infinity]))
+  @doc "Runs the function under load, and returns its result with the outcomes of the calls."
+  @spec during(map(), (() -> term())) :: {term(), [outcome()]}
+  def during(plan, function) do
+    pick = &Enum.random(if :rand.uniform(10) == 1, do: &1, else: busy(&1))
+    steps = for ids <- ids_by_caller(plan), do: fn -> call(pick.(ids), :increment) end
+    {result, outcomes} = Callers.during(node(), steps, @gaps_ms, function)
+    {result, List.flatten(outcomes)}
+  end
+
+  @doc "Increments the `:busy` counters, or reads `:all`. Returns each caller's first failure."
+  @spec sweep(map(), :busy | :all) :: [outcome()]
+  def sweep(plan, scope) do
+    for ids <- ids_by_caller(plan) do
+      {ids, request} = if scope == :busy, do: {busy(ids), :increment}, else: {ids, :get}
+      failures = ids |> Stream.flat_map(&call(&1, request)) |> Stream.reject(&match?({:ok, _}, &1))
+      Task.async(Enum, :take, [failures, 1])
+    end
     |> Task.await_many(:infinity)
     |> Enum.concat()
   end
 
-  @impl true
-  def init({seed, ids}) do
-    :rand.seed(:exsss, {seed, ids.first, 0})
-    {:ok, %{ids: ids, busy: Enum.take(ids, @busy_ids), tally: %{}, outcomes: []}, 0}
-  end
+  defp ids_by_caller(plan),
+    do: for(first <- 1..min(@callers, plan.states), do: first..plan.states//@callers)
 
-  @impl true
-  def handle_call(scope, _from, state) do
-    state =
-      case scope do
-        :open -> state
-        :busy -> call_each(state, state.busy, :increment)
-        :all -> call_each(state, state.ids, :get)
-      end
+  defp busy(ids), do: Enum.take(ids, @busy_ids)
 
-    {:reply, Enum.reverse(state.outcomes), %{state | outcomes: []}, :rand.uniform(@pause_ms)}
-  end
-
-  @impl true
-  def handle_info(:timeout, state) do
-    id = Enum.random(if :rand.uniform(10) == 1, do: state.ids, else: state.busy)
-    {:noreply, call(state, id, :increment), :rand.uniform(2 * @pause_ms)}
-  end
-
-  defp call_each(state, ids, request) do
-    Enum.reduce_while(ids, state, fn id, state ->
-      state = call(state, id, request)
-      {if(match?([{:ok, _} | _], state.outcomes), do: :cont, else: :halt), state}
-    end)
-  end
-
-  defp call(state, id, request) do
-    case Enum.take_random(:ets.tab2list(__MODULE__), 1) do
-      [] ->
-        state
-
-      [{node}] ->
-        {outcome, tally} = call_through(node, state.tally, id, request)
-        %{state | tally: tally, outcomes: [outcome | state.outcomes]}
+  # There is no outcome while no node is ready.
+  defp call(id, request) do
+    for {node} <- Enum.take_random(:ets.tab2list(__MODULE__), 1) do
+      [{^id, tally}] = with [] <- :ets.lookup(Tally, id), do: [{id, Tally.new(id)}]
+      {outcome, tally} = call_through(node, tally, id, request)
+      :ets.insert(Tally, {id, tally})
+      outcome
     end
   end
 
@@ -95,12 +69,12 @@ defmodule Chaos.Deploys.Traffic do
       _class, reason ->
         text = "A call through #{node} failed at #{Time.utc_now()}: #{inspect(reason)}"
         verdict = if :ets.member(__MODULE__, node), do: :failed, else: :cut_off
-        {{verdict, text}, Tally.failed(tally, id, now())}
+        {{verdict, text}, Tally.failed(tally, now())}
     else
-      reply ->
-        case Tally.replied(tally, id, if(request == :get, do: 0, else: 1), reply, began) do
+      reply when is_integer(reply) ->
+        case Tally.replied(tally, if(request == :get, do: 0, else: 1), reply, began) do
           {:ok, tally} -> {{:ok, now() - began}, tally}
-          {:error, text} -> {{:wrong, "#{text} #{node} replied at #{Time.utc_now()}."}, tally}
+          {:wrong, text} -> {{:wrong, "#{Time.utc_now()} #{node}, counter #{id}: #{text}"}, tally}
         end
     end
   end

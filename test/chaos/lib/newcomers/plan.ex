@@ -132,11 +132,6 @@ defmodule Chaos.Newcomers.Plan do
     "newcomers seed #{plan.seed} (#{ring}): #{steps}"
   end
 
-  def members(plan) do
-    released = Enum.flat_map(plan.releases, &(&1[:names] || [&1.canary]))
-    plan.residents ++ Enum.map(plan.rounds, & &1.member) ++ released
-  end
-
   @doc "Tells whether the children that have moved to the newcomer may lose their states."
   def lossy?(round), do: round.fate not in [:stop, :disconnect] or round.mistake in @lossy
 

@@ -3,8 +3,8 @@ defmodule Chaos.Newcomers.Releases do
   Rolls flawed releases out under traffic, and back. Like a platform, it goes by readiness alone,
   and takes a member out of the traffic before it stops it.
   """
-  alias Chaos.{Await, Cluster, Journal, Machine, Member, Network}
-  alias Chaos.Newcomers.{App, Nodes, Shop}
+  alias Chaos.{Await, Callers, Cluster, Journal, Machine, Member}
+  alias Chaos.Newcomers.{Setup, Shop}
 
   @limit_ms 40_000
   # A node that has said why it is not ready, and stays so for this long, halts the rollout.
@@ -15,10 +15,10 @@ defmodule Chaos.Newcomers.Releases do
 
   def play(plan) do
     for member <- plan.residents, child <- Shop.tree() do
-      {:ok, _} = Cluster.call(member, Supervisor, :start_child, [App, child], @limit_ms)
+      {:ok, _} = Cluster.call(member, Supervisor, :start_child, [Chaos.App, child], @limit_ms)
     end
 
-    for member <- plan.residents, do: await_ready(plan, member)
+    Await.ready(plan, plan.residents, @limit_ms)
     :ok = Cluster.call(hd(plan.residents), Shop, :open, [plan.index_bytes], @limit_ms)
     serve(plan.residents, Shop.counters())
     for counter <- Shop.counters(), do: increment(counter, :none)
@@ -27,8 +27,7 @@ defmodule Chaos.Newcomers.Releases do
   end
 
   defp play(plan, release, number) do
-    Journal.record(:release, release: release)
-    callers = for _ <- 1..@callers, do: Task.async(fn -> call_until_told(release.flaw, []) end)
+    Journal.record(:step, release)
 
     # New ids are born on the new release, after it has met the old ones.
     try_out = fn ->
@@ -38,16 +37,23 @@ defmodule Chaos.Newcomers.Releases do
       Process.sleep(1000)
     end
 
-    roll_out(plan, release, try_out)
+    call = fn ->
+      {counter, key} = {Enum.random(counters()), System.unique_integer()}
+      {counter, key, increment(counter, release.flaw, key)}
+    end
 
-    for caller <- callers, do: send(caller.pid, :stop)
-    refused = callers |> Task.await_many(@limit_ms) |> Enum.concat()
-    for {counter, key} <- refused, do: increment(counter, :none, key)
+    steps = List.duplicate(call, @callers)
+    {_, calls} = Callers.during(node(), steps, 1..80, fn -> roll_out(plan, release, try_out) end)
+
+    # The calls that a class has refused are repeated after the rollback.
+    for {counter, key, {:error, {:bad_request, _}}} <- Enum.concat(calls),
+        do: increment(counter, :none, key)
+
     settle(plan)
   end
 
   defp roll_out(plan, %{canary: member, flaw: flaw}, try_out) do
-    Nodes.start(Map.put(plan, :c_supervisors, [Tills]), member, {:class, "canary_#{flaw}"})
+    Setup.start(Map.put(plan, :c_supervisors, [Tills]), member, {:class, "canary_#{flaw}"})
     gets_ready?(plan, member)
     if flaw == :full_disk, do: Machine.set(member, is_volatile: 1, is_full: 1)
     try_out.()
@@ -69,14 +75,14 @@ defmodule Chaos.Newcomers.Releases do
     if halted, do: stop(halted)
 
     for {member, successor} <- Enum.zip(members() -- old, rollbacks),
-        do: replace(plan, member, successor, :sound) || await_ready(plan, successor)
+        do: replace(plan, member, successor, :sound) || Await.ready(plan, [successor], @limit_ms)
   end
 
   # Returns false if the successor does not get ready.
   defp replace(plan, member, successor, flaw) do
     link_rooms()
-    supervisors = [{Counters, App.ids()} | Shop.tree()]
-    Nodes.start(Map.put(plan, :supervisors, supervisors), successor, {:release, flaw})
+    supervisors = [{Counters, Setup.ids()} | Shop.tree()]
+    Setup.start(Map.put(plan, :supervisors, supervisors), successor, {:release, flaw})
 
     with true <- gets_ready?(plan, successor) do
       serve((members() -- [member]) ++ [successor], counters())
@@ -93,8 +99,8 @@ defmodule Chaos.Newcomers.Releases do
       is_late = Journal.now() > began + @patience_us
 
       cond do
-        has_joined?(member) and Cluster.command(plan.build, member, ["ready"]) == :ok -> {:ok, true}
-        is_late and File.read!("#{member}.log") =~ ~r/no such module|C\+\+ class/ -> {:ok, false}
+        has_joined?(member) and Cluster.ready?(plan, member) -> {:ok, true}
+        is_late and Cluster.logged?(member, ~r/no such module|C\+\+ class/) -> {:ok, false}
         true -> Cluster.status(member)
       end
     end)
@@ -110,33 +116,24 @@ defmodule Chaos.Newcomers.Releases do
     end
   end
 
-  defp await_ready(plan, member) do
-    Await.within(@limit_ms, "#{member} is ready", fn ->
-      Cluster.command(plan.build, member, ["ready"])
-    end)
-  end
-
   defp stop(member) do
-    Network.terminate([member])
+    Cluster.stop([member], :stop)
     Await.exited([member], @limit_ms)
   end
 
   # A room that is gone shows in the audit.
-  defp link_rooms, do: Cluster.call(hd(members()), Shop, :link_rooms, [], @limit_ms)
+  defp link_rooms, do: call(Shop, :link_rooms, [])
 
   defp audit do
     Await.within(@limit_ms, "all counters answer", fn ->
-      counters = counters()
-
-      with [_ | _] = replies <- call(:call_all, [counters, :audit]),
-           audits = Enum.zip(counters, replies),
+      with [_ | _] = audits <- call(Callers, :call_all, [counters(), :audit, Shop.timeout_ms()]),
            [] <- Enum.reject(audits, &match?({_, {_value, _rows, _echoes}}, &1)),
            do: {:ok, audits}
     end)
   end
 
   defp settle(plan) do
-    for member <- members(), do: await_ready(plan, member)
+    Await.ready(plan, members(), @limit_ms)
 
     audits =
       Await.within(@limit_ms, "each increment has its row, and its timer has fired once", fn ->
@@ -146,24 +143,12 @@ defmodule Chaos.Newcomers.Releases do
       end)
 
     for {counter, {value, _, _}} <- audits,
-        do: Journal.record(:audit, counter: counter, value: value)
+        do: Journal.record(:reading, id: counter, to: value)
 
     Await.within(@limit_ms, "the index has its contents", fn ->
-      with bytes when bytes == plan.index_bytes <- call(:call, [{Indexes, :index}, :size]), do: :ok
+      with bytes when bytes == plan.index_bytes <- call(Shop, :call, [{Indexes, :index}, :size]),
+           do: :ok
     end)
-  end
-
-  # Returns the calls that a class has refused.
-  defp call_until_told(flaw, refused) do
-    {counter, key} = {Enum.random(counters()), System.unique_integer()}
-    is_refused = match?({:error, {:bad_request, _}}, increment(counter, flaw, key))
-    refused = if is_refused, do: [{counter, key} | refused], else: refused
-
-    receive do
-      :stop -> refused
-    after
-      :rand.uniform(80) -> call_until_told(flaw, refused)
-    end
   end
 
   defp increment({supervisor, _id} = counter, flaw, key \\ System.unique_integer()) do
@@ -172,12 +157,12 @@ defmodule Chaos.Newcomers.Releases do
     reply = Cluster.call(member, Shop, :call, [counter, :increment, options], @limit_ms)
 
     has_left? = member not in members()
-    Journal.record(:increment, counter: counter, reply: reply, flaw: flaw, has_left?: has_left?)
+    Journal.record(:increment, id: counter, reply: reply, flaw: flaw, has_left?: has_left?)
     reply
   end
 
-  defp call(function, arguments),
-    do: Cluster.call(hd(members()), Shop, function, arguments, @limit_ms)
+  defp call(module, function, arguments),
+    do: Cluster.call(hd(members()), module, function, arguments, @limit_ms)
 
   defp serve(members, counters), do: :persistent_term.put(__MODULE__, {members, counters})
   defp members, do: elem(:persistent_term.get(__MODULE__), 0)

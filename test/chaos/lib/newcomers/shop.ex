@@ -39,12 +39,10 @@ end
 defmodule Chaos.Newcomers.Shop do
   @moduledoc """
   What the releases of the class `newcomers` run: servers and transient children in Elixir and in
-  C++. A *counter* is a pair of a supervisor and an id. The functions run on a member.
+  C++. The functions run on a member.
   """
   use Supervisorring
   alias Chaos.Newcomers.{Room, Till}
-
-  @timeout_ms 15_000
 
   @doc "Returns the children of the application. `Topics` stops before the supervisor of the rooms."
   def tree do
@@ -96,17 +94,10 @@ defmodule Chaos.Newcomers.Shop do
     :ok
   end
 
-  @doc "Sends the request to all those counters at once, and returns the replies in their order."
-  def call_all(counters, request) do
-    tasks = for counter <- counters, do: Task.async(fn -> call(counter, request) end)
-    Task.await_many(tasks, :infinity)
-  end
+  def timeout_ms, do: 15_000
 
-  def call({supervisor, id}, request, options \\ []) do
-    Supervisorring.call(supervisor, id, request, [timeout: @timeout_ms] ++ options)
-  catch
-    :exit, reason -> {:failed, reason}
-  end
+  def call(counter, request, options \\ []),
+    do: Chaos.Callers.request(:call, counter, request, [timeout: timeout_ms()] ++ options)
 
   # Each language leads and follows the other.
   defp rooms do

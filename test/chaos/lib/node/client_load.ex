@@ -3,37 +3,25 @@ defmodule Chaos.ClientLoad do
   The callers that are no members: an Elixir client and two C++ clients, which reach all members.
   Each makes two casts and a third request, again and again, for `Chaos.Check.Order`.
   """
-  alias Chaos.{Clients, Cluster, Journal, Ledger, Member}
+  alias Chaos.{Await, Clients, Cluster, Journal, Ledger, Member}
 
+  @node :"client@127.0.0.1"
+  @served "clients_are_served"
   @gap_ms 100
 
   @doc "Starts them in a BEAM of their own, and returns when both kinds have been served."
   @spec start(map(), [atom()]) :: :ok
   def start(plan, members) do
-    driver = self()
-    paths = Cluster.code_paths([Cluster.ebin(plan.build)])
+    command =
+      ~w(erl -noinput +S 1 -name #{@node} -dist_listen false -start_epmd false -pz) ++
+        Cluster.code_paths([Cluster.ebin(plan.build)]) ++
+        ~w(-s #{__MODULE__} main) ++ Enum.map(members, &to_string/1)
 
-    args =
-      ~w(-noinput +S 1 -name client@127.0.0.1 -dist_listen false -start_epmd false -pz) ++
-        paths ++ ~w(-s #{__MODULE__} main) ++ Enum.map(members, &to_string/1)
+    Cluster.launch(plan, @node, command)
 
-    spawn_link(fn ->
-      options = [:binary, :exit_status, :stderr_to_stdout, line: 8192, args: args]
-      port = Port.open({:spawn_executable, System.find_executable("erl")}, options)
-      follow(port, driver, File.open!("client.log", [:append, :raw]))
+    Await.within(60_000, "the clients are served", fn ->
+      if File.exists?(@served), do: :ok, else: :starting
     end)
-
-    receive do: (:clients_are_served -> :ok)
-  end
-
-  defp follow(port, driver, log) do
-    receive do
-      {^port, {:data, {_, "served"}}} -> send(driver, :clients_are_served)
-      {^port, {:data, {_, line}}} -> :file.write(log, [line, "\n"])
-      {^port, {:exit_status, status}} -> raise "the clients exited with #{status}"
-    end
-
-    follow(port, driver, log)
   end
 
   # The BEAM halts if this fails.
@@ -50,7 +38,7 @@ defmodule Chaos.ClientLoad do
     for client <- [:elixir, Clients.open_cpp(names)],
         do: {:state, _, _} = request(client, :call, child, :read)
 
-    IO.puts("served")
+    File.touch!(@served)
 
     for _ <- 1..2, do: spawn_link(fn -> repeat(children, Clients.open_cpp(names)) end)
     repeat(children, :elixir)

@@ -3,8 +3,8 @@ defmodule Chaos.Supervisor.Requests do
   Changes the dynamic children. Each request also goes to a supervisor of OTP in the driver, which
   says what the reply should be, and which children should exist.
   """
-  alias Chaos.{Await, Cluster, Journal}
-  alias Chaos.Supervisor.{App, Cell, Pool}
+  alias Chaos.{Await, Callers, Cluster, Journal}
+  alias Chaos.Supervisor.{Cell, Pool, Release}
 
   @oracle __MODULE__
   @ids for number <- 1..30, do: :"dynamic_#{number}"
@@ -40,14 +40,9 @@ defmodule Chaos.Supervisor.Requests do
 
   @doc "Adds and removes further children through the member for as long as the function runs."
   def during(member, function) do
-    tasks = for number <- 1..4, do: Task.async(fn -> churn(member, number) end)
-
-    try do
-      function.()
-    after
-      for task <- tasks, do: send(task.pid, :stop)
-      Task.await_many(tasks, :infinity)
-    end
+    steps = for number <- 1..4, do: fn -> churn(member, number) end
+    {result, _} = Callers.during(node(), steps, 100..100, function)
+    result
   end
 
   @doc """
@@ -92,7 +87,7 @@ defmodule Chaos.Supervisor.Requests do
     for {{id, argument}, function} <- Enum.zip(Enum.take(wanted(), 16), functions) do
       member = Enum.random(beams)
       arguments = [Cell.spec(id, Cell, argument), function]
-      reply = Cluster.call(member, App, :names_dead_pid?, arguments, @timeout_ms)
+      reply = Cluster.call(member, Release, :names_dead_pid?, arguments, @timeout_ms)
       record(member, {:names_dead_pid?, function}, id, reply, false)
     end
   end
@@ -129,12 +124,6 @@ defmodule Chaos.Supervisor.Requests do
     end)
 
     for step <- steps, do: ask_oracle(step, id, 0)
-
-    receive do
-      :stop -> :ok
-    after
-      100 -> churn(member, number)
-    end
   end
 
   defp ask(member, function, id, argument) do

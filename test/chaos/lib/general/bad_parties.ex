@@ -3,7 +3,8 @@ defmodule Chaos.BadParties do
   Injects the clients, callbacks, targets and messages that must harm only themselves. All but the
   client share their supervisor with the pulses.
   """
-  alias Chaos.{Await, Cluster, HungClient, Journal}
+  alias Chaos.{Await, Cluster, HungClient}
+  alias Chaos.General.Setup
 
   # This is more than a member delivers at once.
   @hanging_handlers 1000
@@ -108,7 +109,7 @@ defmodule Chaos.BadParties do
   def undo(_event), do: :ok
 
   defp ids(member, label, count),
-    do: Chaos.Pulses.owned(member, Stream.map(1..10_000, &{label, &1}), count)
+    do: Cluster.owned(:a, Pulses, member, Stream.map(1..10_000, &{label, &1}), count)
 
   defp post(:timer, id, message), do: Chaos.Pulses.call(:a, id, {:by_timer, message})
 
@@ -122,7 +123,10 @@ defmodule Chaos.BadParties do
 
     Await.within(90_000, "the poison is set aside", fn ->
       :counters.add(deaths, 1, restart_dead(plan))
-      if :counters.get(deaths, 1) > most_deaths, do: give_up(most_deaths)
+
+      if :counters.get(deaths, 1) > most_deaths,
+        do: Await.give_up("the poison is set aside", "more than #{most_deaths} deaths")
+
       set_aside.()
     end)
 
@@ -136,14 +140,8 @@ defmodule Chaos.BadParties do
     dead = Enum.reject(plan.members, &Cluster.running?/1)
 
     for member <- dead,
-        do: Cluster.start(Map.put(plan, :busy, true), member, plan.build, plan.members)
+        do: Setup.start(Map.put(plan, :busy, true), member, plan.build, plan.members)
 
     length(dead)
-  end
-
-  defp give_up(most_deaths) do
-    seen = "more than #{most_deaths} deaths"
-    Journal.record(:stall, rule: :progress, what: "the poison is set aside", seen: seen)
-    throw(:stalled)
   end
 end

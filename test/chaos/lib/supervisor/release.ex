@@ -1,15 +1,10 @@
-defmodule Chaos.Supervisor.App do
-  @moduledoc "The application of a BEAM node in the class `supervisor`, which may be a legacy node."
-  use Application
+defmodule Chaos.Supervisor.Release do
+  @moduledoc "The code that runs on a BEAM in the class `supervisor`, which may be a legacy node."
   alias Chaos.{Journal, Member}
   alias Chaos.Supervisor.{Cell, Pool}
 
-  @doc "Starts the member from the command line, with the file that the driver has written."
-  def boot do
-    member = Member.of(node())
-    {plan, release, settings} = :erlang.binary_to_term(File.read!("data/#{member}.boot"))
-    Chaos.App.configure_logger()
-
+  @doc "Loads the release's modules, and what a legacy node needs in order to boot."
+  def load(plan, release) do
     :persistent_term.put(Pool, {plan, release})
     load_as(Pool, release.module)
     for cell <- Enum.uniq(for {_, {cell, _}} <- release.statics, do: cell), do: load_as(Cell, cell)
@@ -18,20 +13,12 @@ defmodule Chaos.Supervisor.App do
     with {:error, _} <- :application.load(:supervisorring),
          do: :application.load({:application, :supervisorring, mod: {Legacy.Application, []}})
 
-    config = [supervisorring: settings, nano_ring: [data_dir: "data/#{member}"]]
-    Application.put_all_env(config, persistent: true)
-    keys = [mod: {__MODULE__, {plan, release}}, applications: [:supervisorring]]
-    :ok = :application.load({:application, :chaos, keys})
-    {:ok, _} = Application.ensure_all_started(:chaos, :permanent)
+    Application.put_env(:nano_ring, :data_dir, "data/#{Member.of(node())}", persistent: true)
   end
 
-  @impl true
-  def start(_type, {plan, release}) do
+  def start_link(release) do
     if release.legacy, do: :gen_event.add_handler(NanoRing.Events, __MODULE__.Verdicts, nil)
-    discovery = if plan.policy == :quorum, do: [{Chaos.Discovery, "dns"}], else: []
-    start = {:supervisorring, :start_link, [{:local, Pool}, release.module, nil]}
-    children = discovery ++ [%{id: Pool, start: start, type: :supervisor}]
-    Supervisor.start_link(children, strategy: :one_for_one, name: __MODULE__)
+    :supervisorring.start_link({:local, Pool}, release.module, nil)
   end
 
   @doc "Stops a child by its pid, and tells whether the very next reply still names that pid."

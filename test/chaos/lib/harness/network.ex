@@ -96,25 +96,6 @@ defmodule Chaos.Network do
     end
   end
 
-  @doc "Sends a signal to those processes of the members that run one of the programs."
-  def signal(members, signal, programs \\ ["beam.smp", "ringnode"]) do
-    pids =
-      for member <- members,
-          pid <- String.split(shell("ip netns pids #{member}")),
-          {:ok, program} <- [File.read_link("/proc/#{pid}/exe")],
-          Path.basename(program) in programs,
-          do: pid
-
-    # A process may exit by itself before the signal reaches it.
-    shell("kill -#{signal} #{Enum.join(pids, " ")} || true")
-  end
-
-  @doc "Sends SIGTERM to the main process of each member."
-  def terminate(members) do
-    for {beam?, alike} <- Enum.group_by(members, &Chaos.Member.beam?/1),
-        do: signal(alike, "TERM", [if(beam?, do: "beam.smp", else: "ringnode")])
-  end
-
   defp start_delay_line(device, one_way_ms) do
     program = System.fetch_env!("CHAOS_DELAY_LINE")
     options = [:exit_status, line: 80, args: [device, "#{one_way_ms}"]]
@@ -134,9 +115,7 @@ defmodule Chaos.Network do
   end
 
   defp shell(script) do
-    case System.cmd("sh", ["-ec", script], stderr_to_stdout: true) do
-      {output, 0} -> output
-      {output, _} -> raise "#{script} failed: #{output}"
-    end
+    {output, status} = System.cmd("sh", ["-ec", script], stderr_to_stdout: true)
+    if status != 0, do: raise("#{script} failed: #{output}")
   end
 end

@@ -10,24 +10,21 @@ defmodule Chaos.Database do
   @ports [5432, 5433]
   @to_pooler 1000
 
-  @doc "Returns the member's `store` setting."
-  def store(%{store: :postgres} = plan, _member) do
+  @doc "Returns the members' `store` setting, or nil for the embedded store."
+  def store(%{store: :postgres} = plan) do
     offset = if has?(plan, :restart_pooler), do: @to_pooler, else: 0
     hosts = Enum.map_join(ports(plan), ",", &"#{:netns.hub_address()}:#{&1 + offset}")
     url(hosts) <> if(has?(plan, :promote), do: "?connect_timeout=2", else: "")
   end
 
-  def store(_plan, _member), do: "embedded"
+  def store(_plan), do: nil
 
   def url(hosts \\ "127.0.0.1:5432"), do: "postgres://ring:sesame@#{hosts}/postgres"
 
   def all_ports, do: Enum.flat_map(@ports, &[&1, &1 + @to_pooler])
 
-  @doc "Starts the primary."
-  def start, do: launch(primary(), [])
-
-  def start_all(plan) do
-    start()
+  def start(plan) do
+    launch(primary(), [])
 
     if has?(plan, :promote) do
       start_standby()
@@ -41,7 +38,7 @@ defmodule Chaos.Database do
   def fail(plan, :restart_pooler), do: Enum.each(ports(plan), &kill(&1 + @to_pooler))
   def fail(_plan, _type), do: kill(primary())
 
-  def recover(_plan, :kill_database), do: start()
+  def recover(_plan, :kill_database), do: launch(primary(), [])
 
   def recover(plan, :restart_pooler),
     do: Enum.each(ports(plan), &launch(&1 + @to_pooler, ["--pooler", "#{&1}"]))
@@ -66,7 +63,7 @@ defmodule Chaos.Database do
     Process.sleep(700)
   end
 
-  defp has?(plan, type), do: Enum.any?(plan.rounds, &Round.has?(&1, [type]))
+  defp has?(plan, type), do: Enum.any?(plan.rounds, &(is_struct(&1) and Round.has?(&1, [type])))
   defp ports(plan), do: if(has?(plan, :promote), do: @ports, else: [hd(@ports)])
   defp primary, do: Process.get({__MODULE__, :primary}, hd(@ports))
   defp standby, do: hd(@ports -- [primary()])

@@ -1,10 +1,10 @@
-defmodule Chaos.Supervisor.Nodes do
+defmodule Chaos.Supervisor.Ring do
   @moduledoc """
-  Starts and stops the members of the class `supervisor`. A ring maps each running member to its
+  The members of the class `supervisor`, and their settings. A ring maps each running member to its
   kind, which is `:legacy`, `:beam` or `:c_node`.
   """
-  alias Chaos.{Await, Cluster, Member, Network, Readme}
-  alias Chaos.Supervisor.{App, Pool}
+  alias Chaos.{Await, Cluster, Member, Readme}
+  alias Chaos.Supervisor.{Pool, Release}
 
   @limit_ms 40_000
 
@@ -16,20 +16,17 @@ defmodule Chaos.Supervisor.Nodes do
     File.mkdir_p!("data/#{member}")
 
     if Member.beam?(member) do
-      Cluster.launch(plan, member, beam(plan, member, release, join))
+      Cluster.start(plan, member, beam(plan, member, release, join))
       Map.put(ring, member, if(release.legacy, do: :legacy, else: :beam))
     else
-      Cluster.launch(plan, member, c_node(plan, member, join))
+      Cluster.start(plan, member, c_node(plan, join))
       Map.put(ring, member, :c_node)
     end
   end
 
   @doc "A legacy node is always killed, since its graceful stop ends the supervisor everywhere."
   def stop(ring, member, how) do
-    if how == :kill or ring[member] == :legacy,
-      do: Network.signal([member], "KILL"),
-      else: Network.terminate([member])
-
+    Cluster.stop([member], if(ring[member] == :legacy, do: :kill, else: how))
     Await.exited([member])
     Map.delete(ring, member)
   end
@@ -38,7 +35,7 @@ defmodule Chaos.Supervisor.Nodes do
   def await(ring, plan) do
     for member <- of_kind(ring, [:legacy, :beam]) do
       Await.within(@limit_ms, "#{member} has booted", fn ->
-        with %{} <- Cluster.call(member, Supervisor, :count_children, [App]), do: :ok
+        with %{} <- Cluster.call(member, Supervisor, :count_children, [Chaos.App]), do: :ok
       end)
     end
 
@@ -46,12 +43,7 @@ defmodule Chaos.Supervisor.Nodes do
       with [] <- Enum.reject(Map.keys(ring), &sees_all?(ring, &1)), do: :ok
     end)
 
-    for member <- of_kind(ring, [:beam, :c_node]) do
-      Await.within(@limit_ms, "#{member} is ready", fn ->
-        Cluster.command(plan.build, member, ["ready"])
-      end)
-    end
-
+    Await.ready(plan, of_kind(ring, [:beam, :c_node]), @limit_ms)
     ring
   end
 
@@ -83,26 +75,29 @@ defmodule Chaos.Supervisor.Nodes do
   defp added_by_hand(ring), do: Enum.map(of_kind(ring, [:legacy]), &Member.node_name/1)
 
   defp beam(plan, member, release, join) do
-    joining =
-      if plan.policy == :quorum, do: Readme.settings(plan.build.checkout), else: [join: join]
+    {joining, discovery} =
+      if plan.policy == :quorum,
+        do: {Readme.settings(plan.build.checkout), [{Chaos.Discovery, "dns"}]},
+        else: {[join: join], []}
 
     workers = if plan.beside_beam and member in [:b, :f], do: [plan.build.workers], else: []
-    settings = [data_dir: "data/#{member}", workers: workers] ++ joining
+    pool = %{id: Pool, start: {Release, :start_link, [release]}, type: :supervisor}
+    legacy_paths = Cluster.code_paths(String.split(System.fetch_env!("LEGACY_EBINS"), ":"))
 
-    libraries =
-      if release.legacy,
-        do: String.split(System.fetch_env!("LEGACY_EBINS"), ":"),
-        else: [Cluster.ebin(plan.build)]
-
-    Cluster.beam(member, App, {plan, release, settings}, Cluster.code_paths(libraries))
+    [
+      settings: [workers: workers] ++ joining,
+      children: discovery ++ [pool],
+      prepare: {Release, :load, [plan, release]},
+      paths: if(release.legacy, do: legacy_paths)
+    ]
   end
 
   # Its flags name the first BEAM and the first release, even when those are long gone.
-  defp c_node(plan, member, join) do
+  defp c_node(plan, join) do
     first = Member.node_name(:a)
     source = if plan.names_source, do: "=#{plan.release.module}@#{first}"
-
-    Cluster.c_node(member, plan.build, plan.policy) ++
-      ~w(--supervisor #{inspect(Pool)}#{source} --join #{List.first(join, first)})
+    policy = String.replace("#{plan.policy}", "_", "-")
+    flags = [supervisor: "#{inspect(Pool)}#{source}", join: List.first(join, first)]
+    [settings: [partitions: policy] ++ flags]
   end
 end

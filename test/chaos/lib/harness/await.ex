@@ -9,7 +9,7 @@ defmodule Chaos.Await do
   @states_per_ms 4
 
   @doc "Polls until `check` returns `:ok` or `{:ok, value}`. Any other result says what is amiss."
-  def until(what, check, rule \\ :progress), do: poll(what, check, rule, deadline())
+  def until(what, check), do: within(@limit_ms, what, check)
 
   @doc "The same for a wait that may include a copy of the store, which gets more time."
   def copied(plan, what, check), do: within(copy_limit_ms(plan), what, check)
@@ -23,20 +23,29 @@ defmodule Chaos.Await do
     :stalled -> :stalled
   end
 
+  @doc "Records a stall at once unless what was seen is right. The run goes on."
+  def demand(what, seen, right?),
+    do: expect(0, what, fn -> if right?.(seen), do: :ok, else: {:seen, seen} end)
+
+  @doc "Records a stall, and ends the run."
+  def give_up(what, seen, rule \\ :progress) do
+    Journal.record(:stall, rule: rule, what: what, seen: seen)
+    throw(:stalled)
+  end
+
   @doc "Expects a warning or an error with that word in the log of one of the members."
   def warning(members, word, what) do
-    logged? = &(File.read!("#{&1}.log") =~ ~r/\[(warning|error)\].*#{word}/)
+    logged? = &Cluster.logged?(&1, ~r/\[(warning|error)\].*#{word}/)
     expect(@limit_ms, what, fn -> if Enum.any?(members, logged?), do: :ok, else: :nothing end)
   end
 
   def copy_limit_ms(plan), do: @limit_ms + div(plan.states, @states_per_ms)
 
-  def ready(plan, members) do
+  def ready(plan, members), do: ready(plan, members, copy_limit_ms(plan))
+
+  def ready(plan, members, limit_ms) do
     for member <- members,
-        do:
-          copied(plan, "#{member} is ready", fn ->
-            Cluster.command(plan.build, member, ["ready"])
-          end)
+        do: within(limit_ms, "#{member} is ready", fn -> Cluster.ready(plan, member) end)
   end
 
   def booted(member),
@@ -49,12 +58,8 @@ defmodule Chaos.Await do
   end
 
   def exited(members, limit_ms \\ @limit_ms) do
-    poll(
-      "the stopped members exit",
-      fn -> with [] <- Enum.filter(members, &Cluster.running?/1), do: :ok end,
-      6,
-      deadline(limit_ms)
-    )
+    check = fn -> with [] <- Enum.filter(members, &Cluster.running?/1), do: :ok end
+    poll("the stopped members exit", check, 6, deadline(limit_ms))
   end
 
   @doc "Waits until every member sees all others up and, under `quorum`, the right voters."
@@ -153,8 +158,7 @@ defmodule Chaos.Await do
         poll(what, check, rule, deadline)
 
       {seen, true} ->
-        Journal.record(:stall, rule: rule, what: what, seen: seen)
-        throw(:stalled)
+        give_up(what, seen, rule)
     end
   end
 end

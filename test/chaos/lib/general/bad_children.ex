@@ -34,12 +34,11 @@ defmodule Chaos.BadChildren do
     template = Enum.find(plan.children, &(&1.supervisor == OnNative))
 
     if template && not Member.beam?(member) do
-      node = Member.node_name(member)
+      ids = for _ <- 1..100, do: :"killer_#{System.unique_integer([:positive])}"
 
-      fn -> %{bad(template, "killer_#{System.unique_integer([:positive])}") | fault: :abort} end
-      |> Stream.repeatedly()
-      |> Stream.take(100)
-      |> Enum.find(&(Cluster.call(caller, Supervisorring, :find, [OnNative, &1.id]) == node))
+      with [id] <- Cluster.owned(caller, OnNative, member, ids),
+           do: %{bad(template, id) | fault: :abort},
+           else: (_none -> nil)
     end
   end
 

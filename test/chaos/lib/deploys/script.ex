@@ -1,36 +1,30 @@
-defmodule Chaos.Deploys do
-  @moduledoc """
-  Takes the README's release through many deploys under load, as a hidden node in the run's
-  directory and namespaces. It stops at the first failure.
-  """
-  alias Chaos.{Archive, Database}
+defmodule Chaos.Deploys.Script do
+  @moduledoc "Takes the README's release through many deploys under load, up to the first failure."
+  @behaviour Chaos.Driver
+  alias Chaos.{Archive, Await, Cluster}
   alias Chaos.Deploys.{Growth, Platform, Pod, Traffic}
 
   # A ring may remember recent departures.
   @most_names 50
 
-  @spec main() :: :ok
-  def main do
-    plan = "plan" |> File.read!() |> :erlang.binary_to_term()
-    :rand.seed(:exsss, plan.seed)
+  # All pods run on the driver's loopback.
+  @impl true
+  def hosts(_plan), do: []
+
+  @impl true
+  def play(plan) do
     {:ok, _} = Application.ensure_all_started(:inets)
     {_, 0} = System.cmd("epmd", ["-daemon"])
-    if plan.store == :postgres, do: Database.start()
     Traffic.create()
     kinds = [:cpp | List.duplicate(:beam, plan.size - 1)]
     pods = Platform.start(Enum.map(kinds, &Pod.new/1), plan)
     fill(plan, hd(pods))
-    callers = Traffic.start(plan)
-    {samples, pods} = Enum.map_reduce(schedule(plan), pods, &deploy(&1, &2, plan, callers))
-    check(Traffic.outcomes(callers, :all), [:wrong, :failed])
+
+    {samples, pods} = Enum.map_reduce(schedule(plan), pods, &deploy(&1, &2, plan))
+    check(Traffic.sweep(plan, :all), [:wrong, :failed])
     IO.puts("All #{plan.states} counters have their values.")
     check_growth(samples)
     check_names(pods)
-  catch
-    {:failed, text} ->
-      IO.puts(text)
-      Enum.each(Node.list(:connected), &save_status/1)
-      System.halt(1)
   end
 
   # Each pass has every kind once, so that all parts of a run are alike. Returns the kinds, each
@@ -47,24 +41,21 @@ defmodule Chaos.Deploys do
 
   defp fill(plan, pod) do
     Archive.write_backup("backup", Pages, Stream.map(1..plan.states, &{&1, %{value: &1}}))
-    arguments = ~w(restore --name #{pod.node} --timeout 60s backup)
 
-    case System.cmd("#{plan.checkout}/priv/ringnode", arguments, stderr_to_stdout: true) do
-      {_output, 0} -> File.rm!("backup")
-      {output, _} -> throw({:failed, "The servers could not be stored: #{output}"})
+    case Cluster.command(plan.build, pod.node, ~w(restore --timeout 60s backup)) do
+      :ok -> File.rm!("backup")
+      failure -> Await.give_up("the servers are stored", failure)
     end
   end
 
-  defp deploy({kind, total}, pods, plan, callers) do
+  defp deploy({kind, total}, pods, plan) do
     [first | _] = before = Enum.shuffle(pods)
     single? = kind != :job and Platform.replacements(kind, plan.size) == 1
     label = if single?, do: "#{kind} #{first.kind}", else: "#{kind}"
     IO.write("#{Time.truncate(Time.utc_now(), :millisecond)} #{total} #{label}: ")
 
-    {us, pods} =
-      :timer.tc(fn -> kind |> Platform.deploy(before, plan) |> Platform.await_ready(plan) end)
-
-    during = Traffic.outcomes(callers, :open)
+    deploy = fn -> kind |> Platform.deploy(before, plan) |> Platform.await_ready(plan) end
+    {{us, pods}, during} = Traffic.during(plan, fn -> :timer.tc(deploy) end)
     times = for {:ok, ms} <- during, do: ms
 
     IO.puts(
@@ -73,7 +64,7 @@ defmodule Chaos.Deploys do
     )
 
     check(during, if(Platform.graceful?(kind), do: [:wrong, :failed], else: [:wrong]))
-    check(Traffic.outcomes(callers, :busy), [:wrong, :failed])
+    check(Traffic.sweep(plan, :busy), [:wrong, :failed])
 
     memory =
       for pod <- pods,
@@ -96,7 +87,7 @@ defmodule Chaos.Deploys do
 
   defp check(outcomes, forbidden) do
     texts = for {verdict, text} <- outcomes, verdict in forbidden, do: text
-    if texts != [], do: throw({:failed, texts |> Enum.take(10) |> Enum.join("\n")})
+    if texts != [], do: Await.give_up("each call gets the right reply", Enum.take(texts, 10))
   end
 
   defp check_growth(samples) do
@@ -106,7 +97,7 @@ defmodule Chaos.Deploys do
     case Growth.judge(samples) do
       :too_few -> IO.puts("The run is too short to judge the growth of time and memory.")
       [] -> :ok
-      rows -> throw({:failed, "These have grown: #{Enum.map_join(rows, ", ", &elem(&1, 0))}."})
+      rows -> Await.give_up("time and memory stay level", rows)
     end
   end
 
@@ -121,14 +112,7 @@ defmodule Chaos.Deploys do
       IO.puts("#{pod.node} names #{in_status} nodes in its status and #{in_files} in its files.")
 
       if max(in_status, in_files) > @most_names,
-        do: throw({:failed, "The names of departed nodes pile up."})
+        do: Await.give_up("the names of departed nodes go away", pod.node)
     end
-
-    :ok
-  end
-
-  defp save_status(node) do
-    status = :rpc.call(node, :supervisorring, :status, [], 3000)
-    File.write!("#{node}.status", inspect(status, pretty: true, limit: :infinity))
   end
 end

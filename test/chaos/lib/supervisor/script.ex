@@ -1,26 +1,28 @@
-defmodule Chaos.Supervisor.Driver do
+defmodule Chaos.Supervisor.Script do
   @moduledoc """
-  Executes one plan of the class `supervisor`. Each step changes the dynamic children, gives every
+  Plays the class `supervisor`. Each step changes the dynamic children, gives every
   child a new state, changes the ring at once, and waits until the right children run.
   """
-  alias Chaos.{Await, Cluster, Journal, Member, Network}
-  alias Chaos.Supervisor.{Judge, Nodes, Pool, Requests}
+  @behaviour Chaos.Driver
+  alias Chaos.{Await, Cluster, Journal, Member}
+  alias Chaos.Check.Supervision
+  alias Chaos.Supervisor.{Pool, Requests, Ring}
 
   # An unlisted child is terminated at the second reading of the list, and those are 10 s apart.
   @settle_ms 40_000
 
-  def main do
-    plan = Chaos.Driver.begin()
-    Network.create(~w(a b c e f g x)a)
-    Chaos.HealthSamples.start(~w(a b c e f g x)a)
+  @impl true
+  def hosts(_plan), do: ~w(a b c e f g x)a
+
+  @impl true
+  def play(plan) do
+    Chaos.HealthSamples.start(hosts(plan))
     File.mkdir!("list")
     Pool.set_condition(:sound)
     Requests.start_oracle()
 
     # The ring that the last round leaves has to serve requests too.
     plan.rounds |> Enum.reduce(boot(plan), &play/2) |> step([], & &1)
-  catch
-    :stalled -> Chaos.Driver.save_statuses()
   end
 
   defp boot(plan) do
@@ -49,12 +51,12 @@ defmodule Chaos.Supervisor.Driver do
   end
 
   defp play(%{type: :kill_port} = round, run) do
-    victims = run.ring |> Nodes.of_kind([:beam]) |> Enum.slice(rem(round.victim, 3), 1)
+    victims = run.ring |> Ring.of_kind([:beam]) |> Enum.slice(rem(round.victim, 3), 1)
     Pool.set_condition(round.handler)
 
     step(run, if(run.plan.beside_beam, do: victims, else: []), fn run ->
       if rem(round.victim, 2) == 0,
-        do: Network.signal(victims, "KILL", ["ringnode"]),
+        do: Cluster.signal(victims, "KILL", ["ringnode"]),
         else: Enum.each(victims, &reload/1)
 
       run
@@ -63,9 +65,9 @@ defmodule Chaos.Supervisor.Driver do
 
   defp play(%{release: release} = round, run) do
     Pool.set_condition(round.handler)
-    old = Nodes.of_kind(run.ring, [:legacy, :beam])
+    old = Ring.of_kind(run.ring, [:legacy, :beam])
 
-    step(run, if(Nodes.legacy?(run.ring), do: Member.names(), else: []), fn run ->
+    step(run, if(Ring.legacy?(run.ring), do: Member.names(), else: []), fn run ->
       Enum.reduce(old, %{run | release: release}, &replace(&2, &1, round.type))
     end)
   end
@@ -82,22 +84,21 @@ defmodule Chaos.Supervisor.Driver do
   defp replace(run, member, :replace_each),
     do: run |> start(Member.successor(member)) |> await() |> stop(member, :stop)
 
-  defp start(run, member), do: %{run | ring: Nodes.start(run.ring, run.plan, member, run.release)}
-  defp await(run), do: %{run | ring: Nodes.await(run.ring, run.plan)}
+  defp start(run, member), do: %{run | ring: Ring.start(run.ring, run.plan, member, run.release)}
+  defp await(run), do: %{run | ring: Ring.await(run.ring, run.plan)}
 
   defp stop(run, member, how) do
-    Journal.record(:stopping, member: member)
-    stop = fn -> await(%{run | ring: Nodes.stop(run.ring, member, how)}) end
+    stop = fn -> await(%{run | ring: Ring.stop(run.ring, member, how)}) end
 
-    if Nodes.legacy?(run.ring),
+    if Ring.legacy?(run.ring),
       do: stop.(),
-      else: Requests.during(Enum.random(Nodes.of_kind(run.ring, [:beam]) -- [member]), stop)
+      else: Requests.during(Enum.random(Ring.of_kind(run.ring, [:beam]) -- [member]), stop)
   end
 
   # The children on the members in `losers` may lose their states.
   defp step(run, losers, change) do
     run = %{run | since: Journal.now()}
-    unless Nodes.legacy?(run.ring), do: Requests.probe_dead_pids(Nodes.of_kind(run.ring, [:beam]))
+    unless Ring.legacy?(run.ring), do: Requests.probe_dead_pids(Ring.of_kind(run.ring, [:beam]))
     Requests.shuffle(Map.keys(run.ring))
 
     kept =
@@ -107,7 +108,7 @@ defmodule Chaos.Supervisor.Driver do
           do: id
 
     run = run |> change.() |> await()
-    Requests.call_children(Nodes.of_kind(run.ring, [:beam, :c_node]))
+    Requests.call_children(Ring.of_kind(run.ring, [:beam, :c_node]))
 
     for %{id: id} = it <- settle(run), id in kept do
       Journal.record(:state, id: id, member: it.member, value: it.value, expected: run.since)
@@ -123,7 +124,7 @@ defmodule Chaos.Supervisor.Driver do
     Await.within(@settle_ms, "exactly the wanted children run", fn ->
       upset? = upset?(run)
       # Among themselves, legacy nodes keep the duplicates that their joins have left.
-      if upset? or Nodes.of_kind(run.ring, [:beam, :c_node]) == [], do: calm(run)
+      if upset? or Ring.of_kind(run.ring, [:beam, :c_node]) == [], do: calm(run)
       first = instances(run.ring)
       Process.sleep(500)
 
@@ -139,8 +140,8 @@ defmodule Chaos.Supervisor.Driver do
     statics = Map.new(run.release.statics, fn {id, {_module, argument}} -> {id, argument} end)
     {static, dynamic} = Enum.split_with(instances, &is_map_key(statics, &1.id))
 
-    Judge.placement(static, statics, Nodes.of_kind(run.ring, [:legacy])) ++
-      Judge.placement(dynamic, Requests.wanted(), if(run.exact, do: [], else: Member.names()))
+    Supervision.placement(static, statics, Ring.of_kind(run.ring, [:legacy])) ++
+      Supervision.placement(dynamic, Requests.wanted(), if(run.exact, do: [], else: Member.names()))
   end
 
   defp at_owner?(it),
@@ -151,7 +152,7 @@ defmodule Chaos.Supervisor.Driver do
 
   defp upset?(run) do
     recent = for record <- Journal.read("."), record.at > run.since, do: record
-    stopped = for %{type: :stopping, member: member} <- recent, do: member
+    stopped = for %{type: :event, members: [member]} <- recent, do: member
     Enum.any?(recent, &(&1.type == :given_up and &1.member in (Map.keys(run.ring) -- stopped)))
   end
 

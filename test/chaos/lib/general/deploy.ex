@@ -4,7 +4,8 @@ defmodule Chaos.Deploy do
   `members` get a signal, and its `newcomers` start with new names. Only the first step is
   synchronous, so that a fault can hit the others.
   """
-  alias Chaos.{Archive, Await, Cluster, Disk, Journal, Load, Member, Network, Round}
+  alias Chaos.{Archive, Await, Cluster, Disk, Load, Member, Round}
+  alias Chaos.General.Setup
 
   # A fault is held for at most this long, and may block the deploy until it is undone.
   @fault_ms 20_000
@@ -60,14 +61,14 @@ defmodule Chaos.Deploy do
   end
 
   defp step({:start, members}, %{plan: plan, round: round}) do
-    for member <- members, do: Cluster.start(plan, member, plan.build, round.members)
+    for member <- members, do: Setup.start(plan, member, plan.build, round.members)
     Enum.each(members, &Await.booted/1)
   end
 
   defp step({:ready, members}, context) do
     for member <- members do
       Await.within(context.limit_ms, "#{member} is ready", fn ->
-        with :ok <- Cluster.command(context.plan.build, member, ["ready"]) do
+        with :ok <- Cluster.ready(context.plan, member) do
           if Member.beam?(member), do: Cluster.call(member, Load, :enable, [true]), else: :ok
         end
       end)
@@ -76,11 +77,7 @@ defmodule Chaos.Deploy do
 
   defp step({:work, _members}, _context), do: Process.sleep(500)
 
-  defp step({signal, members}, _context) when signal in [:stop, :kill] do
-    Journal.record(:event, event: signal, members: members)
-    if signal == :stop, do: Network.terminate(members), else: Network.signal(members, "KILL")
-  end
-
+  defp step({how, members}, _context) when how in [:stop, :kill], do: Cluster.stop(members, how)
   defp step({:exited, members}, context), do: Await.exited(members, context.limit_ms)
   defp step({:wipe, members}, _context), do: Enum.each(members, &Disk.wipe/1)
   defp step({:move, {[old], [new]}}, _context), do: Disk.move(old, new)

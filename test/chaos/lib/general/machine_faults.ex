@@ -1,6 +1,6 @@
 defmodule Chaos.MachineFaults do
   @moduledoc "Injects the faults of disks and clocks, and demands what is promised meanwhile."
-  alias Chaos.{Await, Cluster, Disk, Journal, Machine, Member, Network, Pulses, Round}
+  alias Chaos.{Await, Cluster, Disk, Journal, Machine, Member, Pulses, Round}
 
   @limit_ms 15_000
   @clock_recovery_ms 60_000
@@ -74,7 +74,7 @@ defmodule Chaos.MachineFaults do
   end
 
   defp try_member(plan, member) do
-    with :ok <- Cluster.command(plan.build, member, ["ready"]),
+    with :ok <- Cluster.ready(plan, member),
          [] <- if(Member.beam?(member), do: silent_children(plan, member), else: []) do
       :ok
     else
@@ -87,15 +87,15 @@ defmodule Chaos.MachineFaults do
 
   # No process may outlive another and save something on that news.
   defp cut_power(members) do
-    Network.signal(members, "STOP")
-    Network.signal(members, "KILL")
+    Cluster.signal(members, "STOP")
+    Cluster.signal(members, "KILL")
   end
 
   defp expect_not_ready(plan, member, cause) do
     Await.expect(@limit_ms, "a member is not ready because of its #{cause}", fn ->
       Process.sleep(400)
 
-      case Cluster.command(plan.build, member, ["ready"]) do
+      case Cluster.ready(plan, member) do
         :ok -> :ready
         {output, _status} -> if output =~ cause, do: :ok, else: output
       end

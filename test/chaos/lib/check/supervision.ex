@@ -1,5 +1,6 @@
-defmodule Chaos.Supervisor.Judge do
-  @moduledoc "The rules of the class `supervisor`. Each function returns what breaks them."
+defmodule Chaos.Check.Supervision do
+  @moduledoc "Checks the replies, children and states of the class `supervisor`."
+  import Chaos.History
 
   # A failover may begin to start a child while its del/1 is still running.
   @start_under_way_us 1_000_000
@@ -22,27 +23,24 @@ defmodule Chaos.Supervisor.Judge do
     ])
   end
 
-  @doc "Checks the journal of a run, and returns pairs of a sentence and a record."
-  def history(records) do
-    upset = for %{type: :upset} = span <- records, do: span.from..span.at
+  @spec check(struct()) :: [map()]
+  def check(history) do
+    replies =
+      for reply <- all(history, :reply),
+          reply.reply != reply.expected,
+          do: violation(:otp, "A reply differs from that of OTP.", [reply])
 
-    all = &Enum.filter(records, fn record -> record.type == &1 end)
-    health = Chaos.Check.Health.judge(all.(:health), all.(:outcome), [], [])
+    states =
+      for state <- all(history, :state),
+          state.value != state.expected,
+          do: violation(4, "A child has lost its state.", [state])
 
-    for {text, record} <- Enum.flat_map(records, &finding/1) ++ resurrections(records) ++ health,
-        record.type == :stall or not Enum.any?(upset, &(record.at in &1)),
-        do: {text, record}
+    replies ++ states ++ resurrections(history.all)
   end
 
-  defp finding(%{type: :stall} = stall), do: [{"It never came true that #{stall.what}.", stall}]
-
-  defp finding(%{type: :reply, reply: reply, expected: expected} = record) when reply != expected,
-    do: [{"A reply differs from that of OTP.", record}]
-
-  defp finding(%{type: :state, value: value, expected: expected} = record) when value != expected,
-    do: [{"A child has lost its state.", record}]
-
-  defp finding(_record), do: []
+  @doc "Tells whether a legacy node has given up a member in the step of the violation."
+  def excused?(history, violation),
+    do: Enum.any?(all(history, :upset), &(violation.at in &1.from..&1.at))
 
   defp resurrections(records) do
     {found, _deleted} =
@@ -54,7 +52,7 @@ defmodule Chaos.Supervisor.Judge do
           {[], Map.delete(deleted, id)}
 
         %{type: :init, id: id, at: at} = start, deleted when at > :erlang.map_get(id, deleted) ->
-          {[{"A deleted child has started again.", start}], deleted}
+          {[violation(:otp, "A deleted child has started again.", [start])], deleted}
 
         # The driver has written the list anew.
         %{type: :upset}, _deleted ->

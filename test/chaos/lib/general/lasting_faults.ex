@@ -1,6 +1,7 @@
 defmodule Chaos.LastingFaults do
   @moduledoc "Injects broken links, read errors and busy large states, and demands service."
   alias Chaos.{Await, Clients, Cluster, Heavy, Machine, MachineFaults, Network, Pulses, Round}
+  alias Chaos.Voters
 
   @serves_within_ms 15_000
   @returns_within_ms 10_000
@@ -37,10 +38,13 @@ defmodule Chaos.LastingFaults do
   def watch(plan, %{events: [%{type: :broken_links} = event | _]} = round) do
     Process.sleep(@serves_within_ms)
     running = round.members -- Round.targets(round, [:stop])
-    ready = Enum.filter(running ++ Round.newcomers(round), &ready?(plan, &1))
+    ready = Enum.filter(running ++ Round.newcomers(round), &Cluster.ready?(plan, &1))
 
     possible? =
-      Enum.any?(subsets(running), &(linked?(&1, event) and Round.keeps_authority?(round, &1)))
+      Enum.any?(
+        Voters.subsets(running),
+        &(linked?(&1, event) and Round.keeps_authority?(round, &1))
+      )
 
     Await.expect(0, "the ready members are a quorum that is fully connected", fn ->
       served? = Round.may_have_quorum?(round, ready) or not possible?
@@ -78,7 +82,7 @@ defmodule Chaos.LastingFaults do
   def recover(plan, round) do
     if Round.has?(round, [:broken_links]) and not Round.has?(round, [:stop]) do
       Await.expect(@returns_within_ms, "all members are back after the repair", fn ->
-        with [] <- Enum.reject(round.members, &ready?(plan, &1)), do: :ok
+        with [] <- Enum.reject(round.members, &Cluster.ready?(plan, &1)), do: :ok
       end)
     end
 
@@ -90,11 +94,6 @@ defmodule Chaos.LastingFaults do
     end
   end
 
-  defp ready?(plan, member), do: Cluster.command(plan.build, member, ["ready"]) == :ok
-
   defp linked?(members, event),
     do: not Enum.any?(event.links, fn {from, to, _how} -> from in members and to in members end)
-
-  defp subsets([]), do: [[]]
-  defp subsets([first | rest]), do: Enum.flat_map(subsets(rest), &[&1, [first | &1]])
 end

@@ -3,7 +3,7 @@ defmodule Chaos.HungClient do
   A client that has called servers on the BEAM members, and then hangs. They send it
   messages until their connections to it are congested, and only then are its servers passivated.
   """
-  alias Chaos.{Await, Cluster, Journal, Member, Network}
+  alias Chaos.{Await, Cluster, Member}
 
   @passivate_ms 3000
 
@@ -21,12 +21,11 @@ defmodule Chaos.HungClient do
 
   @spec hang(map(), atom()) :: :ok
   def hang(plan, client) do
-    settings = [program: false, members: Enum.map(plan.members, &Member.node_name/1)]
-    Cluster.start(Map.merge(plan, %{settings: settings, client: true}), client, plan.build, [])
+    Chaos.General.Setup.start_client(plan, client, plan.members)
     read = fn -> Cluster.call(client, __MODULE__, :read, []) end
     for _ <- 1..3, do: Await.until("the client is served", read)
     Process.sleep(300)
-    Network.signal([client], "STOP")
+    Cluster.signal([client], "STOP")
     feeds = for member <- plan.members, Member.beam?(member), do: congest(member, client)
     Process.put(__MODULE__, feeds)
     Process.sleep(@passivate_ms)
@@ -35,8 +34,7 @@ defmodule Chaos.HungClient do
   @spec kill(atom()) :: :ok
   def kill(client) do
     for feed <- Process.delete(__MODULE__), do: Process.exit(feed, :kill)
-    Journal.record(:event, event: :kill, members: [client])
-    Network.signal([client], "KILL")
+    Cluster.stop([client], :kill)
     Await.exited([client])
   end
 

@@ -1,60 +1,51 @@
-defmodule Chaos.Driver do
-  @moduledoc """
-  Executes one plan, as a hidden node in the run's directory and namespaces. It only records;
-  `Chaos.Checker` judges the history afterwards.
-  """
-  alias Chaos.{Archive, Await, BadChildren, Child, Cluster, Database, Disk, Event, Journal, Load}
-  alias Chaos.{Backup, BadParties, LastingFaults, MachineFaults, Member, Network, Pulses, Round}
+defmodule Chaos.General.Script do
+  @moduledoc "Plays the rounds of the general class, of the scenarios and of an upgrade."
+  @behaviour Chaos.Driver
+  alias Chaos.{Archive, Await, BadChildren, Child, Cluster, Disk, Event, Journal, Load}
+  alias Chaos.{Backup, BadParties, LastingFaults, MachineFaults, Member, Pulses, Round}
+  alias Chaos.General.Setup
 
-  @doc "Reads and records the plan of the run. The driver of every class begins with this."
-  def begin do
-    plan = "plan" |> File.read!() |> :erlang.binary_to_term() |> Map.put(:began, Journal.now())
-    :rand.seed(:exsss, plan.seed)
-    Journal.record(:plan, plan: plan)
-    plan
+  @impl true
+  def hosts(plan) do
+    hung = Enum.flat_map(plan.rounds, &Round.targets(&1, [:hang_client]))
+    everyone(plan) ++ hung ++ Chaos.Clients.nodes(plan)
   end
 
-  def main do
-    plan = begin()
+  @impl true
+  def play(plan) do
     System.put_env("CHAOS_C_NODES_FIRST", "#{plan[:c_nodes_first]}")
-    everyone = plan.members ++ Enum.flat_map(plan.rounds, &Round.newcomers/1)
-    hung = Enum.flat_map(plan.rounds, &Round.targets(&1, [:hang_client]))
-    Network.create(everyone ++ hung ++ Chaos.Clients.nodes(plan))
-    Chaos.Distance.start(plan, Enum.uniq(everyone))
-    Chaos.HealthSamples.start(everyone)
-    File.mkdir!("machines")
-    {_, 0} = System.cmd("mount", ~w(-t tmpfs none machines))
+    Chaos.Distance.start(plan, everyone(plan))
+    Chaos.HealthSamples.start(everyone(plan))
 
     for round <- plan.rounds,
         member <- Round.targets(round, [:full_disk]),
         do: Disk.create(plan, member)
 
-    try do
-      if plan.store == :postgres, do: Database.start_all(plan)
-      holders = boot(plan)
-      Chaos.Distance.watch(plan)
-      Enum.reduce(plan.rounds, holders, &play(plan, %{&1 | holders: &2}))
-      [first | _] = members = Round.members_after(List.last(plan.rounds))
-      load(members, false)
-      if plan[:scenarios], do: Pulses.expect_beats(plan.members, 30_000)
-      Process.sleep(300)
-      Await.replies(first, plan.children, :read)
-      Archive.audit(plan, first)
-      Chaos.Bank.audit(plan, first)
-      Journal.record(:finished, [])
-    catch
-      :stalled -> save_statuses()
-    end
+    holders = boot(plan)
+    Chaos.Distance.watch(plan)
+    Enum.reduce(plan.rounds, holders, &play(plan, %{&1 | holders: &2}))
 
+    [first | _] = members = Round.members_after(List.last(plan.rounds))
+    load(members, false)
+    if plan[:scenarios], do: Pulses.expect_beats(plan.members, 30_000)
+    Process.sleep(300)
+    Await.replies(first, plan.children, :read)
+    Archive.audit(plan, first)
+    Chaos.Bank.audit(plan, first)
+    Journal.record(:finished, [])
+
+    # The restore of a backup kills all members, which is no part of their history.
     Journal.record(:end, [])
-    Backup.audit(plan, everyone)
+    Backup.audit(plan, everyone(plan))
   end
+
+  defp everyone(plan), do: Enum.uniq(plan.members ++ Enum.flat_map(plan.rounds, &Round.newcomers/1))
 
   defp boot(%{members: [first | _] = members} = plan) do
     {founders, others} = Enum.split(members, if(plan.connected, do: 2, else: 1))
-    for member <- founders, do: Cluster.start(plan, member, plan.initial_build, [])
+    for member <- founders, do: Setup.start(plan, member, plan.initial_build, [])
     load(founders, false)
-    for member <- others, do: Cluster.start(plan, member, plan.initial_build, [first])
+    for member <- others, do: Setup.start(plan, member, plan.initial_build, [first])
     load(others, false)
     Await.membership(plan, members)
     Archive.fill(plan, first)
@@ -69,7 +60,7 @@ defmodule Chaos.Driver do
     Await.placement(plan, members)
     Await.replies(first, Enum.map(plan.children, &%{&1 | writers: :all}), :call)
     Pulses.start(plan)
-    Chaos.Clients.start(plan)
+    Chaos.Clients.start(plan, everyone(plan))
     settle(plan, members)
   end
 
@@ -181,13 +172,6 @@ defmodule Chaos.Driver do
 
     with %{} = status <- Cluster.status(member) do
       Journal.record(:counter, at: asked, member: member, count: status[:states_dropped] || 0)
-    end
-  end
-
-  def save_statuses do
-    for member <- Member.names(), Cluster.running?(member) do
-      status = inspect(Cluster.status(member), pretty: true, limit: :infinity)
-      File.write!("#{member}.status", status)
     end
   end
 end

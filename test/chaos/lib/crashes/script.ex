@@ -1,27 +1,27 @@
-defmodule Chaos.Crashes.Driver do
-  @moduledoc """
-  Executes one plan of the class `crashes`, with the nodes, callers and judge of `newcomers`. A
-  demand that is not met is recorded as a stall.
-  """
+defmodule Chaos.Crashes.Script do
+  @moduledoc "Plays the class `crashes`. A demand that is not met is recorded as a stall."
+  @behaviour Chaos.Driver
   import Chaos.Crashes.Bystanders, only: [ask: 2, call: 2, call: 3]
-  alias Chaos.{Await, Cluster, Journal, Network}
+  alias Chaos.{Await, Cluster, Journal}
   alias Chaos.Crashes.{Bystanders, Plan}
-  alias Chaos.Newcomers.{App, Nodes}
+  alias Chaos.Newcomers.Setup
 
   @limit_ms 40_000
   # A runaway has about eight seconds, and the machine may be busy.
   @runaway_ms 12_000
   @requests %{call: :fault, offload: :fault_in_offload, thread: :fault_in_thread}
 
-  def main do
-    plan = Chaos.Driver.begin()
+  @impl true
+  def hosts(plan), do: plan.residents ++ plan.c_nodes
+
+  @impl true
+  def play(plan) do
     System.put_env("CHAOS_CLASS", "#{plan.layout}")
-    Network.create(plan.residents ++ plan.c_nodes)
-    App.compile(plan.build.checkout)
+    Setup.compile(plan.build)
 
     workers = if plan.layout == :c_node, do: :none, else: {:workers, [plan.build.workers]}
-    for member <- plan.residents, do: Nodes.start(plan, member, workers)
-    for member <- plan.residents, do: await_ready(plan, member)
+    for member <- plan.residents, do: Setup.start(plan, member, workers)
+    Await.ready(plan, plan.residents, @limit_ms)
     settle(plan)
 
     counters = Bystanders.create(plan)
@@ -31,8 +31,6 @@ defmodule Chaos.Crashes.Driver do
       play(plan, choose_victim(plan, round), counters)
       demand(round, "the port programs stay", programs(plan), &(&1 == programs))
     end
-  catch
-    :stalled -> Chaos.Driver.save_statuses()
   end
 
   defp choose_victim(plan, round) do
@@ -44,7 +42,7 @@ defmodule Chaos.Crashes.Driver do
   end
 
   defp play(plan, round, counters) do
-    Journal.record(:round, round: round)
+    Journal.record(:step, round)
 
     Bystanders.during(plan, round, counters, fn counters ->
       witness = Enum.find(counters, &(&1.kind == :cpp_server and &1.member == round.member))
@@ -212,35 +210,23 @@ defmodule Chaos.Crashes.Driver do
     do: for(member <- plan.residents, do: Cluster.call(member, :supervisorring_port, :program, []))
 
   defp settle(plan) do
-    for member <- plan.c_nodes, do: await_ready(plan, member)
+    for member <- plan.c_nodes,
+        do: restarting(plan, "#{member} is ready", fn -> Cluster.ready(plan, member) end)
+
     Await.handoffs(plan.residents ++ plan.c_nodes)
   end
 
-  defp await_ready(plan, member) do
-    Await.within(@limit_ms, "#{member} is ready", fn ->
-      if member in plan.c_nodes, do: restart_c_nodes(plan)
-      Cluster.command(plan.build, member, ["ready"])
-    end)
-  end
-
-  # As a service manager does.
-  defp restart_c_nodes(plan),
-    do:
-      for(
-        member <- plan.c_nodes,
-        not Cluster.running?(member),
-        do: Nodes.start(plan, member, :none)
-      )
-
-  defp until(plan, round, what, check) do
-    Await.within(@limit_ms, "#{what} (#{Plan.describe(round)})", fn ->
-      restart_c_nodes(plan)
+  # Meanwhile it restarts the C nodes, as a service manager does.
+  defp restarting(plan, what, check) do
+    Await.within(@limit_ms, what, fn ->
+      for member <- plan.c_nodes, not Cluster.running?(member), do: Setup.start(plan, member, :none)
       check.()
     end)
   end
 
-  defp demand(round, what, seen, right?) do
-    check = fn -> if right?.(seen), do: :ok, else: {:seen, seen} end
-    Await.expect(0, "#{what} (#{Plan.describe(round)})", check)
-  end
+  defp until(plan, round, what, check),
+    do: restarting(plan, "#{what} (#{Plan.describe(round)})", check)
+
+  defp demand(round, what, seen, right?),
+    do: Await.demand("#{what} (#{Plan.describe(round)})", seen, right?)
 end

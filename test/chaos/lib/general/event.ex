@@ -2,6 +2,7 @@ defmodule Chaos.Event do
   @moduledoc "Injects the events of a round and undoes them."
   alias Chaos.{Await, BadChildren, Child, Cluster, Database, Disk, Journal, Network}
   alias Chaos.{Backup, BadParties, Deploy, LastingFaults, MachineFaults, Replacement, Round}
+  alias Chaos.General.Setup
 
   @machine_faults MachineFaults.types()
   @bad_parties BadParties.types()
@@ -58,7 +59,7 @@ defmodule Chaos.Event do
         kill(plan, round, member)
 
       _ when type in [:kill_all, :kill_c_nodes, :lose_disk] ->
-        Network.signal(members, "KILL")
+        Cluster.signal(members, "KILL")
 
       _ when type in [:kill_database, :restart_pooler, :promote] ->
         Database.fail(plan, type)
@@ -67,7 +68,7 @@ defmodule Chaos.Event do
         Network.cut_ports(member, Database.all_ports())
 
       :kill_port ->
-        Network.signal(members, "KILL", ["ringnode"])
+        Cluster.signal(members, "KILL", ["ringnode"])
 
       :cut ->
         Network.cut(Round.sides(round))
@@ -82,10 +83,10 @@ defmodule Chaos.Event do
         round |> Round.sides() |> tap(&Network.cut/1) |> Network.reset()
 
       _ when type in [:stop, :stop_all, :upgrade, :damage, :copy_disk] ->
-        Network.terminate(members)
+        Cluster.terminate(members)
 
       _ when type in [:pause, :pause_all] ->
-        Network.signal(members, "STOP")
+        Cluster.signal(members, "STOP")
 
       _ when type in [:fail_init, :fail_migrate] ->
         Enum.each(members, &File.touch!("#{type}.#{&1}"))
@@ -104,7 +105,7 @@ defmodule Chaos.Event do
 
   defp undo_faults(plan, round, members) do
     if Round.has?(round, [:cut, :reset, :broken_links, :cut_database]), do: Network.heal()
-    if Round.has?(round, [:pause, :pause_all]), do: Network.signal(members, "CONT")
+    if Round.has?(round, [:pause, :pause_all]), do: Cluster.signal(members, "CONT")
     Enum.each(Path.wildcard("fail_*"), &File.rm!/1)
     Enum.each(Round.targets(round, [:full_disk]), &Disk.free/1)
     Enum.each(Round.targets(round, [:slow_disk]), &Disk.speed_up/1)
@@ -125,13 +126,13 @@ defmodule Chaos.Event do
     Enum.each(Round.targets(round, [:damage]), &Disk.damage/1)
 
     for {member, gap_ms} <- round.returns do
-      Cluster.start(Map.put(plan, :busy, true), member, plan.build, members)
+      Setup.start(Map.put(plan, :busy, true), member, plan.build, members)
       if gap_ms > 0, do: let_serve(plan, member, gap_ms)
     end
 
     for member <- gone -- Keyword.keys(round.returns) do
       build = if member in round.outdated, do: plan.initial_build, else: plan.build
-      Cluster.start(plan, member, build, members)
+      Setup.start(plan, member, build, members)
     end
 
     for member <- Round.targets(round, [:drain]) -- gone do
@@ -151,13 +152,13 @@ defmodule Chaos.Event do
 
     Stream.interval(500)
     |> Stream.take(div(gap_ms, 500))
-    |> Enum.any?(fn _ -> Cluster.command(plan.build, member, ["ready"]) == :ok end)
+    |> Enum.any?(fn _ -> Cluster.ready?(plan, member) end)
     |> if(do: Process.sleep(@calls_between_ms))
   end
 
   # Waiting for the node to boot lets a second event hit the handoffs of the join.
   defp join(plan, round, member) do
-    Cluster.start(plan, member, plan.build, round.members)
+    Setup.start(plan, member, plan.build, round.members)
     Await.booted(member)
   end
 
@@ -166,7 +167,7 @@ defmodule Chaos.Event do
     case first.type == :kill and first.members == [member] and
            BadChildren.killer(plan, member, caller) do
       %{} = killer -> BadChildren.kill(killer, member, caller)
-      _ -> Network.signal([member], "KILL")
+      _ -> Cluster.signal([member], "KILL")
     end
   end
 

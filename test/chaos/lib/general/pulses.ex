@@ -17,7 +17,7 @@ defmodule Chaos.Pulses do
     File.mkdir_p!("pulses")
 
     for member <- members do
-      find = fn -> with [id] <- owned(member, 1..200, 1), do: {:ok, id} end
+      find = fn -> with [id] <- Cluster.owned(:a, Pulses, member, 1..200), do: {:ok, id} end
       Process.put({__MODULE__, member}, Await.until("#{member} owns a pulse", find))
     end
 
@@ -34,14 +34,6 @@ defmodule Chaos.Pulses do
 
   @spec id(atom()) :: integer()
   def id(member), do: Process.get({__MODULE__, member})
-
-  @doc "Returns the first of the ids that the member owns."
-  @spec owned(atom(), Enumerable.t(), pos_integer()) :: [term()] | {:error, term()}
-  def owned(member, ids, count) do
-    node = Member.node_name(member)
-    own = Stream.filter(ids, &(Supervisorring.find(Pulses, &1) == node))
-    Cluster.call(:a, Enum, :take, [own, count])
-  end
 
   @doc "Makes a call with the default timeout."
   @spec call(atom(), term(), term()) :: term()

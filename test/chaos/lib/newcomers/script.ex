@@ -1,58 +1,67 @@
-defmodule Chaos.Newcomers.Driver do
+defmodule Chaos.Newcomers.Script do
   @moduledoc """
-  Executes one plan of the class `newcomers`. In each round a newcomer arrives under traffic, meets
+  Plays the class `newcomers`. In each round a newcomer arrives under traffic, meets
   its fate, and goes. The residents have to serve after each of those steps. The releases follow.
   """
-  alias Chaos.{Await, Cluster, Database, Journal, Member, Network}
-  alias Chaos.Newcomers.{App, Callers, Nodes, Plan, Releases}
+  @behaviour Chaos.Driver
+  alias Chaos.{Await, Callers, Cluster, Journal, Member, Network}
+  alias Chaos.Newcomers.{Plan, Releases, Setup}
 
+  @compile {:no_warn_undefined, Supervisorring}
   @limit_ms 40_000
+  @timeout_ms 1000
   # A newcomer that has logged a problem and is not ready by then counts as refused.
   @refusal_us 4_000_000
 
-  def main do
-    plan = Chaos.Driver.begin()
-    Network.create(Plan.members(plan))
-    App.compile(plan.build.checkout)
-    if plan.store == :postgres, do: Database.start()
+  @impl true
+  def hosts(plan) do
+    released = Enum.flat_map(plan.releases, &(&1[:names] || [&1.canary]))
+    plan.residents ++ Enum.map(plan.rounds, & &1.member) ++ released
+  end
 
-    for member <- plan.residents, do: Nodes.start(plan, member, {:release, :sound})
+  @impl true
+  def play(plan) do
+    Setup.compile(plan.build)
+    for member <- plan.residents, do: Setup.start(plan, member, {:release, :sound})
     await_ring(plan, plan.residents)
+
     for {round, number} <- Enum.with_index(plan.rounds, 1), do: play(plan, round, number * 100_000)
-    Journal.record(:rounds_end, [])
     Releases.play(plan)
-  catch
-    :stalled -> Chaos.Driver.save_statuses()
   end
 
   defp play(plan, round, base) do
-    Journal.record(:round, round: round)
+    Journal.record(:step, round)
     caller = List.last(plan.residents)
     call_all(caller, {:set, base})
-    :ok = Cluster.call(caller, Callers, :start, [])
 
-    moved = arrive(plan, round)
-    call_all(caller, :get)
-    moved = moved ++ meet_fate(plan, round)
-    depart(plan, round)
+    {moved, replies} =
+      Callers.increment_during(caller, counters(), [:name, :via, :exec, :call], @timeout_ms, fn ->
+        moved = arrive(plan, round)
+        call_all(caller, :get)
+        moved = moved ++ meet_fate(plan, round)
+        depart(plan, round)
+        moved
+      end)
 
-    replies = Cluster.call(caller, Callers, :stop, [], @limit_ms)
     excused = if Plan.lossy?(round), do: moved, else: []
 
-    for {id, value} <- call_all(caller, :get), id not in excused do
-      own = for {^id, way, reply} <- replies, is_integer(reply), do: {way, reply}
-      Journal.record(:counter, id: id, from: base, to: value, replies: own, round: round)
+    # `exec` may repeat its function.
+    for {counter, value} <- call_all(caller, :get), counter not in excused do
+      own = for {way, reply} <- replies[counter], is_integer(reply), do: {way, reply}
+      Journal.record(:span, id: counter, from: base, to: value, replies: own, in_doubt: :any)
     end
   end
 
   # Returns the children that the newcomer has got.
   defp arrive(plan, %{member: member, fate: :ran_alone} = round) do
     Network.cut([[member], plan.residents])
-    Nodes.start(plan, member, round.mistake)
+    Setup.start(plan, member, round.mistake)
     began = Journal.now()
 
     Await.within(@limit_ms, "#{member} runs alone or says why not", fn ->
-      if ready?(plan, member) or Journal.now() > began + @refusal_us, do: :ok, else: :starting
+      if Cluster.ready?(plan, member) or Journal.now() > began + @refusal_us,
+        do: :ok,
+        else: :starting
     end)
 
     Network.heal()
@@ -60,7 +69,7 @@ defmodule Chaos.Newcomers.Driver do
   end
 
   defp arrive(plan, round) do
-    Nodes.start(plan, round.member, round.mistake)
+    Setup.start(plan, round.member, round.mistake)
     await_verdict(plan, round.member)
   end
 
@@ -71,7 +80,7 @@ defmodule Chaos.Newcomers.Driver do
       is_late = Journal.now() > began + @refusal_us or not Cluster.running?(member)
 
       cond do
-        up?(plan, member) and ready?(plan, member) -> :ok
+        up?(plan, member) and Cluster.ready?(plan, member) -> :ok
         # One that listens on the wrong address joins through its own connections.
         is_late and up?(plan, member) and not is_map(Cluster.status(member)) -> :ok
         is_late and has_given_reason?(member) -> :ok
@@ -89,14 +98,14 @@ defmodule Chaos.Newcomers.Driver do
   defp meet_fate(plan, %{member: member, fate: fate}) when fate in [:cut, :pause] do
     if fate == :cut,
       do: Network.cut([[member], plan.residents]),
-      else: Network.signal([member], "STOP")
+      else: Cluster.signal([member], "STOP")
 
     await_ring(plan, plan.residents)
     # With PostgreSQL, a newcomer that goes on under `keep_all` keeps its children.
     unless plan.store == :postgres, do: call_all(hd(plan.residents), :get)
     Process.sleep(2000)
 
-    if fate == :cut, do: Network.heal(), else: Network.signal([member], "CONT")
+    if fate == :cut, do: Network.heal(), else: Cluster.signal([member], "CONT")
     await_verdict(plan, member)
   end
 
@@ -115,7 +124,7 @@ defmodule Chaos.Newcomers.Driver do
   defp meet_fate(plan, round), do: owned_by(plan, round.member)
 
   defp depart(plan, %{member: member, fate: fate}) do
-    if fate == :visit, do: Network.signal([member], "KILL"), else: Network.terminate([member])
+    Cluster.stop([member], if(fate == :visit, do: :kill, else: :stop))
     Await.exited([member], @limit_ms)
     await_ring(plan, plan.residents)
     Await.handoffs(plan.residents)
@@ -127,32 +136,36 @@ defmodule Chaos.Newcomers.Driver do
     for member <- members do
       Await.within(@limit_ms, "#{member} serves with the other residents", fn ->
         with %{up: ^nodes, supervisors: [_]} <- Cluster.status(member),
-             do: Cluster.command(plan.build, member, ["ready"])
+             do: Cluster.ready(plan, member)
       end)
     end
   end
 
+  defp counters, do: for(id <- Setup.ids(), do: {Counters, id})
+
   defp call_all(member, request) do
+    arguments = [counters(), request, @timeout_ms]
+
     Await.within(@limit_ms, "all children answer", fn ->
-      with %{} = replies <- Cluster.call(member, Callers, :call_all, [request], @limit_ms),
-           [] <- Enum.reject(replies, fn {_id, reply} -> is_integer(reply) end),
+      with [_ | _] = replies <- Cluster.call(member, Callers, :call_all, arguments, @limit_ms),
+           [] <- Enum.reject(replies, fn {_counter, reply} -> is_integer(reply) end),
            do: {:ok, replies}
     end)
   end
 
   defp owned_by(plan, member) do
-    Await.within(@limit_ms, "the owners are known", fn ->
-      arguments = [Member.node_name(member)]
+    node = Member.node_name(member)
+    owned? = fn {name, id} -> match?(%{owner: ^node}, Supervisorring.explain(name, id)) end
+    ask = fn -> Cluster.call(hd(plan.residents), Enum, :filter, [counters(), owned?]) end
 
-      with ids when is_list(ids) <- Cluster.call(hd(plan.residents), Callers, :owned_by, arguments),
-           do: {:ok, ids}
+    Await.within(@limit_ms, "the owners are known", fn ->
+      with owned when is_list(owned) <- ask.(), do: {:ok, owned}
     end)
   end
 
   # A C node refuses a flag before it has a log level, with a line that begins with its name.
   defp has_given_reason?(member),
-    do:
-      File.read!("#{member}.log") =~ ~r/warning|error|ringnode:|^\S+ #{Member.node_name(member)}: /m
+    do: Cluster.logged?(member, ~r/warning|error|ringnode:|^\S+ #{Member.node_name(member)}: /m)
 
   # The setting `members` asks for a client, so that node has nothing to complain of.
   defp configured_client?(member),
@@ -165,6 +178,4 @@ defmodule Chaos.Newcomers.Driver do
            else: (_ -> false)
     end)
   end
-
-  defp ready?(plan, member), do: Cluster.command(plan.build, member, ["ready"]) == :ok
 end

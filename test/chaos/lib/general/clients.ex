@@ -3,31 +3,25 @@ defmodule Chaos.Clients do
   An Elixir client and a C++ client for the class `lasting`. They reach all members, and begin with
   one that the fault is going to hit. The general class has `Chaos.ClientLoad` instead.
   """
-  alias Chaos.{Await, Cluster, Member, Pulses, Round}
+  alias Chaos.{Await, Member, Pulses}
 
   @beam :s
 
   @spec nodes(map()) :: [atom()]
   def nodes(plan), do: if(plan[:class] == :lasting, do: [@beam], else: [])
 
-  @spec start(map()) :: term()
-  def start(%{class: :lasting, rounds: [%{events: [event | _]}]} = plan) do
-    hit = Enum.sort(event.members, :desc)
-    names = Enum.map(Enum.uniq(hit ++ plan.members), &Member.node_name/1)
-
-    settings = [program: false, members: names]
-    Cluster.start(Map.merge(plan, %{settings: settings, client: true}), @beam, plan.build, [])
-
-    Process.put(__MODULE__, open_cpp(names))
+  @spec start(map(), [atom()]) :: term()
+  def start(%{class: :lasting, rounds: [%{events: [event | _]}]} = plan, _everyone) do
+    members = Enum.uniq(Enum.sort(event.members, :desc) ++ plan.members)
+    Chaos.General.Setup.start_client(plan, @beam, members)
+    Process.put(__MODULE__, open_cpp(Enum.map(members, &Member.node_name/1)))
     expect_replies(plan.members, 15_000)
   end
 
-  def start(%{test: :chaos} = plan) when not is_map_key(plan, :class) do
-    everyone = plan.members ++ Enum.flat_map(plan.rounds, &Round.newcomers/1)
-    Chaos.ClientLoad.start(plan, Enum.uniq(everyone))
-  end
+  def start(%{test: :chaos} = plan, everyone) when not is_map_key(plan, :class),
+    do: Chaos.ClientLoad.start(plan, everyone)
 
-  def start(_plan), do: :ok
+  def start(_plan, _everyone), do: :ok
 
   @spec open_cpp([node()]) :: port()
   def open_cpp(members) do

@@ -3,7 +3,8 @@ defmodule Chaos.Backup do
   Takes a backup amid payments. After the run it is restored into an empty node, whose supervisors
   are running, and the bank is audited there. So it is after a second, exact restore.
   """
-  alias Chaos.{Archive, Await, Bank, Cluster, Disk, Journal, Member, Network, Round}
+  alias Chaos.{Archive, Await, Bank, Cluster, Disk, Journal, Member, Round}
+  alias Chaos.General.Setup
 
   @path "bank.backup"
   @payers 4
@@ -32,11 +33,11 @@ defmodule Chaos.Backup do
   @spec audit(map(), [atom()]) :: term()
   def audit(plan, [member | _] = members) do
     if File.exists?(@path) do
-      Network.signal(members, "KILL")
+      Cluster.signal(members, "KILL")
       Await.exited(members)
       Disk.wipe(member)
       alone = %{settings: [partitions: :quorum, cluster_size: 1], store: :embedded}
-      Cluster.start(Map.merge(plan, alone), member, plan.build, [])
+      Setup.start(Map.merge(plan, alone), member, plan.build, [])
 
       Await.until("the empty node runs", fn ->
         Cluster.call(member, Chaos.Load, :enable, [false])
@@ -49,8 +50,6 @@ defmodule Chaos.Backup do
       command(plan, member, ~w(resume))
       Journal.record(:restored, accounts: Bank.read(plan, member))
     end
-  catch
-    :stalled -> :ok
   end
 
   defp command(plan, member, [name | _] = arguments),

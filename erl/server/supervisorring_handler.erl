@@ -311,7 +311,11 @@ begin_request(Callers, Handler) ->
     Handler#handler{last_callers = Callers}.
 
 work_for(Callers, #handler{server = Server, host = Host}) ->
-    supervisorring_callers:adopt(Callers ++ (supervisorring_host:callers(Host) -- Callers), Server).
+    All = case supervisorring_host:callers(Host) of
+              [] -> Callers;
+              OfHost -> Callers ++ (OfHost -- Callers)
+          end,
+    supervisorring_callers:adopt(All, Server).
 
 run_job({message, Number}, #handler{mailbox = Mailbox} = Handler) ->
     case supervisorring_mailbox:take(Number, Mailbox) of

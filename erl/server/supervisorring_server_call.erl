@@ -43,18 +43,18 @@
            timeout() | [supervisorring_on_demand:option()]) -> Reply :: term().
 call(Sup, Id, Request, Given) ->
     Options = options(Given),
-    Deadline = supervisorring_deadline:from_timeout(maps:get(timeout, Options, ?TIMEOUT_MS)),
+    Deadline = deadline(Options),
     as_call([Sup, Id, Request, Given], fun() ->
-        IsOnDemand = supervisorring_on_demand:await(Sup, Deadline),
-        Timeout = supervisorring_deadline:left(Deadline),
-        case IsOnDemand of
-            true -> attempt(new_call(Sup, Id, Request, min(Timeout, ?LONGEST_TIMEOUT_MS), Options));
+        case supervisorring_on_demand:await(Sup, Deadline) of
+            true -> first_attempt(new_call(Sup, Id, Request, Deadline, Options));
             false ->
                 needs_server(Options) andalso
                     error({supervisorring, {not_on_demand, Sup}, {options, Given}}),
-                supervisorring_call:call(Sup, Id, Request, Timeout)
+                supervisorring_call:call(Sup, Id, Request, supervisorring_deadline:left(Deadline))
         end
     end).
+
+deadline(Options) -> supervisorring_deadline:from_timeout(maps:get(timeout, Options, ?TIMEOUT_MS)).
 
 %% Other children ignore a meta, so that one function can add it to all calls.
 needs_server(Options) ->
@@ -65,9 +65,9 @@ needs_server(Options) ->
                       supervisorring_test_scope:scope()) -> Reply :: term().
 call_in_sandbox(Sup, Id, Request, Given, Sandbox) ->
     Options = options(Given),
-    Timeout = min(maps:get(timeout, Options, ?TIMEOUT_MS), ?LONGEST_TIMEOUT_MS),
     as_call([Sup, Id, Request, Given], fun() ->
-        attempt((new_call(Sup, Id, Request, Timeout, Options))#call{sandbox = Sandbox})
+        Call = new_call(Sup, Id, Request, deadline(Options), Options),
+        first_attempt(Call#call{sandbox = Sandbox})
     end).
 
 %% An exit of any step names the call as the user has made it.
@@ -111,7 +111,9 @@ is_option({'$inner', _OfCppServer}) -> true;
 is_option({'$meta', OfCppChild}) -> is_binary(OfCppChild);
 is_option(_) -> false.
 
-new_call(Sup, Id, Request, Timeout, Options) ->
+new_call(Sup, Id, Request, Deadline, Options) ->
+    Began = now_ms(),
+    Timeout = max(0, min(Deadline, Began + ?LONGEST_TIMEOUT_MS) - Began),
     Now = supervisorring_time:now_ms(),
     Expires = supervisorring_envelope:expiry(Now + Timeout),
     Blocked = case Options of
@@ -127,7 +129,7 @@ new_call(Sup, Id, Request, Timeout, Options) ->
     check_cycle(Blocked, {Sup, Id}),
     Call = #call{sup = Sup, id = Id, key = make_ref(), expires = Expires, keep = Expires,
                  save = maps:get(consistent, Options, false), is_alone = true, request = Request,
-                 blocked = Blocked, meta = Meta, timeout = Timeout, until = now_ms() + Timeout},
+                 blocked = Blocked, meta = Meta, timeout = Timeout, until = Began + Timeout},
     case Options of
         #{idempotency_key := Key} ->
             require(supervisorring_key:check_idempotency_key(Key)),
@@ -153,11 +155,17 @@ check_cycle([Target | _] = Cycle, Target) -> fail({call_cycle, Cycle ++ [Target]
 check_cycle([_ | Blocked], Target) -> check_cycle(Blocked, Target);
 check_cycle([], _Target) -> ok.
 
-attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
+%% Each reading of the clock is a hundredth of a local call.
+first_attempt(#call{timeout = Timeout} = Call) -> attempt(Timeout, Call).
+
+attempt(Call) -> attempt(left(Call), Call).
+
+attempt(Timeout, #call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
     #call{expires = Expires, keep = Keep} = Call,
     Request = {'$request', Key, Expires, Keep, mode(Call), Call#call.request},
     Callers = tl(supervisorring_callers:own()),
-    try send(supervisorring_envelope:wrap(Blocked, Callers, Call#call.meta, Request), Call) of
+    Message = supervisorring_envelope:wrap(Blocked, Callers, Call#call.meta, Request),
+    try send(Message, Timeout, Call) of
         {'$served', {later, _, _} = Holder, Result} ->
             supervisorring_acks:add({Sup, Id}, Holder, Key),
             result(Result);
@@ -185,10 +193,10 @@ attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
             again(Call)
     end.
 
-send(Request, #call{sandbox = none, sup = Sup, id = Id} = Call) ->
-    supervisorring_call:call(Sup, Id, Request, left(Call));
-send(Request, #call{sandbox = Sandbox, sup = Sup, id = Id} = Call) ->
-    supervisorring_sandbox_calls:call({Sup, Id}, Request, left(Call), Sandbox).
+send(Request, Timeout, #call{sandbox = none, sup = Sup, id = Id}) ->
+    supervisorring_call:call(Sup, Id, Request, Timeout);
+send(Request, Timeout, #call{sandbox = Sandbox, sup = Sup, id = Id}) ->
+    supervisorring_sandbox_calls:call({Sup, Id}, Request, Timeout, Sandbox).
 
 %% The acknowledgements that this node owes are for the servers of the ring.
 mode(#call{save = false, key = Key, sup = Sup, id = Id, sandbox = none}) when is_reference(Key) ->

@@ -81,6 +81,9 @@ concept DirectStruct = DirectFields<T, AsMap> || DirectFields<T, AsStruct>;
 template <class T>
 concept DirectInteger = HasShape<T, Shape::integer> && std::numeric_limits<T>::digits <= 63;
 
+template <class T>
+concept PlainDouble = std::same_as<T, double> && HasShape<T, Shape::real>;
+
 // These keys have the same order and equality as their terms.
 template <class T>
 concept DirectMap = HasShape<T, Shape::map> &&
@@ -129,7 +132,8 @@ class ValueReader {
   template <class T>
   std::optional<T> read() {
     constexpr bool kIsDirect = (DirectContainer<T> && !FixedArray<T>) || DirectOptional<T> ||
-                               HasShape<T, Shape::tuple> || std::is_same_v<T, std::string>;
+                               HasShape<T, Shape::tuple> || std::is_same_v<T, std::string> ||
+                               HasShape<T, Shape::integer> || PlainDouble<T>;
     if constexpr (kIsDirect) {
       const TermReader::Place start = in_.place();
       if (depth_ < kMaxCursorDepth) {
@@ -152,8 +156,14 @@ class ValueReader {
   std::optional<T> read_usual_form() {
     if constexpr (std::is_same_v<T, std::string>) {
       return std::optional<T>(in_.binary());
+    } else if constexpr (PlainDouble<T>) {
+      return in_.real();
+    } else if constexpr (HasShape<T, Shape::integer>) {
+      const std::optional<std::int32_t> value = in_.integer();
+      if (!value || !std::in_range<T>(*value)) return std::nullopt;
+      return static_cast<T>(*value);
     } else if constexpr (DirectOptional<T>) {
-      if (!in_.is_at_list_or_map()) return std::nullopt;
+      if (!in_.is_at(CursorTag::list) && !in_.is_at(CursorTag::map)) return std::nullopt;
       T value = read<typename T::value_type>();
       if (!value) return std::nullopt;
       return std::optional<T>(std::in_place, std::move(value));
@@ -192,8 +202,7 @@ class ValueReader {
 
     List values;
     if constexpr (PlainDoubles<List>) {
-      values.resize(*length);
-      if (!in_.floats(values)) return std::nullopt;
+      if (!in_.floats(*length, values)) return std::nullopt;
     } else {
       if constexpr (!DoubleEnded<List>) values.reserve(*length);
       for (std::size_t i = 0; i < *length; ++i) {
@@ -289,8 +298,7 @@ class ValueWriter {
     } else if constexpr (DirectInteger<T>) {
       out_.integer(value);
     } else if constexpr (HasShape<T, Shape::real>) {
-      const auto real = static_cast<double>(value);
-      out_.floats({&real, 1});
+      out_.real(static_cast<double>(value));
     } else if constexpr (std::is_convertible_v<const T&, std::string_view>) {
       out_.decline();  // Whether it is a binary or has a codec depends on its container.
     } else {
@@ -311,6 +319,7 @@ class ValueWriter {
   template <class T>
   static bool has_usual_form([[maybe_unused]] const T& value) {
     if constexpr (DirectOptional<T> || DirectOutcome<T>) return static_cast<bool>(value);
+    else if constexpr (HasShape<T, Shape::tuple>) return std::tuple_size_v<T> <= UINT8_MAX;
     else return true;
   }
 
@@ -323,7 +332,7 @@ class ValueWriter {
       out_.atom("ok");
       write(*value);
     } else if constexpr (HasShape<T, Shape::tuple>) {
-      out_.open_tuple(std::tuple_size_v<T>);
+      out_.open_tuple(static_cast<std::uint8_t>(std::tuple_size_v<T>));
       std::apply([&](const auto&... each) { (write(each), ...); }, value);
     } else if constexpr (DirectStruct<T>) {
       write_struct(value);

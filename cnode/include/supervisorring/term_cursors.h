@@ -3,21 +3,44 @@
 //
 // Both may decline what the functions of external_format.h would take, and the caller then uses
 // those. So neither has error texts.
+//
+// What each field of a struct needs is inline, since a call from a library into the program costs
+// more than the work.
 #pragma once
 
+#include <bit>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string_view>
+#include <utility>
+#include <vector>
 
+#include "supervisorring/byte_order.h"
 #include "supervisorring/term.h"
 
 namespace supervisorring::detail {
 
 // A caller opens at most so many nested containers itself, and handles deeper ones as a Term.
 inline constexpr int kMaxCursorDepth = 32;
+
+// The tags of the usual forms.
+enum class CursorTag : std::uint8_t {
+  real = 70,
+  small_integer = 97,
+  integer = 98,
+  tuple = 104,
+  nil = 106,
+  list = 108,
+  binary = 109,
+  map = 116,
+  atom = 119,
+};
+inline constexpr std::size_t kFloatBytes = 1 + sizeof(double);
 
 // It faces a peer's bytes, so it checks all bounds. It takes fewer elements and less depth than a
 // connection does.
@@ -33,27 +56,72 @@ class TermReader {
   Place place() const { return place_; }
   void go_back(Place place) { place_ = place; }
   bool is_at_end() const { return place_.offset == bytes_.size(); }
+  bool is_at(CursorTag tag) const { return !is_at_end() && CursorTag(*next()) == tag; }
 
   // These return nullopt or false if something else is next. The place is then undefined.
-  std::optional<std::size_t> open_tuple();
-  std::optional<std::size_t> open_map();
-  std::optional<std::size_t> open_list();  // It does not take [] or a list of bytes.
-  bool close_list();
-  std::optional<std::string_view> atom();  // Its text is not checked.
-  std::optional<BytesView> binary();
-  bool floats(std::span<double> values);
+  std::optional<std::size_t> open_tuple() { return open<std::uint8_t>(CursorTag::tuple, 1, 0); }
+  std::optional<std::size_t> open_map() { return open<std::uint32_t>(CursorTag::map, 2, 0); }
+  // It does not take [] or a list of bytes.
+  std::optional<std::size_t> open_list() { return open<std::uint32_t>(CursorTag::list, 1, 1); }
+  bool close_list() { return is_at(CursorTag::nil) && take(1); }
+  // Its text is not checked.
+  std::optional<std::string_view> atom() { return sized<std::uint8_t>(CursorTag::atom); }
+  std::optional<BytesView> binary() { return sized<std::uint32_t>(CursorTag::binary); }
+  std::optional<std::int32_t> integer() {
+    if (std::uint8_t small = 0; number_behind(CursorTag::small_integer, small)) return small;
+    if (std::int32_t value = 0; number_behind(CursorTag::integer, value)) return value;
+    return std::nullopt;
+  }
+  std::optional<double> real() {
+    std::uint64_t bits = 0;
+    if (!number_behind(CursorTag::real, bits) || !std::isfinite(std::bit_cast<double>(bits)))
+      return std::nullopt;
+    return std::bit_cast<double>(bits);
+  }
+  bool floats(std::size_t count, std::vector<double>& values);
+
   // Takes any term. After a failure the bytes are damaged or beyond a limit, and has_failed().
   bool term(Term& term);
-  bool is_at_list_or_map() const;
 
   void fail() { has_failed_ = true; }
   bool has_failed() const { return has_failed_; }
 
  private:
+  const char* next() const { return bytes_.data() + place_.offset; }
+  bool take(std::size_t size) {
+    if (size > bytes_.size() - place_.offset) return false;
+    place_.offset += size;
+    return true;
+  }
+
+  // The place stays if it returns false.
+  template <class Number>
+  bool number_behind(CursorTag tag, Number& number) {
+    const char* const head = next();
+    if (!is_at(tag) || !take(1 + sizeof number)) return false;
+
+    std::memcpy(&number, head + 1, sizeof number);
+    number = big_endian(number);
+    return true;
+  }
+
   template <class Size>
-  std::optional<std::size_t> size_behind(unsigned tag);
-  std::optional<BytesView> take(std::optional<std::size_t> size);
-  bool announce(std::size_t elements);
+  std::optional<BytesView> sized(CursorTag tag) {
+    Size size = 0;
+    if (!number_behind(tag, size) || !take(size)) return std::nullopt;
+    return BytesView(next() - size, size);
+  }
+
+  template <class Size>
+  std::optional<std::size_t> open(CursorTag tag, std::size_t terms_in_each, std::size_t tails) {
+    Size size = 0;
+    if (!number_behind(tag, size)) return std::nullopt;
+
+    const std::uint64_t elements = std::uint64_t{size} * terms_in_each + tails;
+    if (elements > place_.elements_left) return std::nullopt;
+    place_.elements_left -= elements;
+    return size;
+  }
 
   std::shared_ptr<const void> owner_;
   BytesView bytes_;
@@ -65,31 +133,68 @@ class TermReader {
 class TermWriter {
  public:
   explicit TermWriter(std::size_t expected_bytes = 0);
-  ~TermWriter();
   TermWriter(const TermWriter&) = delete;
   TermWriter& operator=(const TermWriter&) = delete;
 
-  void open_tuple(std::size_t arity);
-  void open_map(std::size_t pairs);  // The keys have to follow in their order.
+  void open_tuple(std::uint8_t arity) { put(CursorTag::tuple, arity); }
+  // The keys have to follow in their order.
+  void open_map(std::size_t pairs) { put(CursorTag::map, static_cast<std::uint32_t>(pairs)); }
   // Returns what close_list() needs after the elements.
   std::size_t open_list(std::size_t length);
   void close_list(std::size_t opened, std::size_t length);
-  void atom(std::string_view name);  // REQUIRES: valid UTF-8 of at most 255 bytes
+  // REQUIRES: valid UTF-8 of at most 255 bytes
+  [[gnu::always_inline]] void atom(std::string_view name) {
+    put(CursorTag::atom, static_cast<std::uint8_t>(name.size()));
+    std::memcpy(room(name.size()), name.data(), name.size());
+  }
   void binary(BytesView bytes);
-  void integer(std::int64_t value);
+  void integer(std::int64_t value) {
+    if (std::in_range<std::uint8_t>(value)) put(CursorTag::small_integer, std::uint8_t(value));
+    else if (std::in_range<std::int32_t>(value)) put(CursorTag::integer, std::uint32_t(value));
+    else term(Term::integer(value));
+  }
+  void real(double value) {
+    if (!std::isfinite(value)) decline();
+    put(CursorTag::real, std::bit_cast<std::uint64_t>(value));
+  }
   void floats(std::span<const double> values);
   void term(const Term& term);
-  void decline();
+  void decline() { is_declined_ = true; }
 
   // Returns what term() has got, apart from numbers, atoms and binaries.
-  Term other_terms() const;
+  Term other_terms() const { return Term::list(other_terms_); }
   // Returns nullopt after decline(), after a float that is not finite, and after a term that some
   // member could not decode.
   std::optional<Bytes> take();
 
  private:
-  struct Output;
-  std::unique_ptr<Output> out_;
+  static constexpr std::size_t kBufferBytes = 4096;
+
+  template <class Number>
+  static void put_at(char* place, CursorTag tag, Number number) {
+    number = big_endian(number);
+    *place = static_cast<char>(tag);
+    std::memcpy(place + 1, &number, sizeof number);
+  }
+  template <class Number>
+  void put(CursorTag tag, Number number) {
+    put_at(room(1 + sizeof number), tag, number);
+  }
+
+  // REQUIRES: size <= kBufferBytes
+  char* room(std::size_t size) {
+    if (kBufferBytes - used_ < size) flush();
+    used_ += size;
+    return buffer_ + (used_ - size);
+  }
+  void flush();
+
+  Bytes bytes_;
+  std::vector<Term> other_terms_;
+  bool is_declined_ = false;
+  // These bytes follow `bytes_`.
+  std::size_t used_ = 0;
+  char buffer_[kBufferBytes];
 };
 
 }  // namespace supervisorring::detail

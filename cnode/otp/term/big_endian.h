@@ -1,24 +1,13 @@
 // Big-endian numbers in byte strings.
 #pragma once
 
-#include <bit>
 #include <cstdint>
 #include <cstring>
 
+#include "supervisorring/byte_order.h"
 #include "supervisorring/term.h"
 
 namespace supervisorring::detail {
-
-// The number as it stands in the bytes, and back.
-template <class Number>
-constexpr Number big_endian(Number number) {
-  if constexpr (std::endian::native == std::endian::little) {
-    if constexpr (sizeof(Number) == 2) return __builtin_bswap16(number);
-    if constexpr (sizeof(Number) == 4) return __builtin_bswap32(number);
-    if constexpr (sizeof(Number) == 8) return __builtin_bswap64(number);
-  }
-  return number;
-}
 
 // REQUIRES: at + size <= bytes.size()
 inline std::uint64_t get_big_endian(BytesView bytes, std::size_t at, std::size_t size) {

@@ -1,15 +1,12 @@
 // Terms to external bytes, as term_to_binary/2 writes them. One loop, a stack of open containers.
 #include <bit>
-#include <cmath>
 
-#include "otp/term/extent.h"
 #include "otp/term/tags.h"
 #include "otp/term/term_node.h"
 #include "otp/term/utf8.h"
 #include "otp/term/writer.h"
 #include "otp/util/small_stack.h"
 #include "supervisorring/external_format.h"
-#include "supervisorring/term_cursors.h"
 
 namespace supervisorring {
 namespace {
@@ -30,11 +27,9 @@ std::uint32_t u32(Number value) {
   return static_cast<std::uint32_t>(value);
 }
 
-}  // namespace
-
-class TermEncoder {
+class Encoder {
  public:
-  TermEncoder(Writer& out, AtomEncoding encoding) : out_(out), encoding_(encoding) {}
+  Encoder(Writer& out, AtomEncoding encoding) : out_(out), encoding_(encoding) {}
 
   void run(const Term& term) {
     run_ = {&term, &term + 1};
@@ -46,9 +41,6 @@ class TermEncoder {
   }
 
  private:
-  friend class detail::TermWriter;
-  static constexpr std::size_t kMostInString = 65535;
-
   struct Run {
     const Term* next;
     const Term* end;
@@ -172,6 +164,7 @@ class TermEncoder {
   }
 
   static bool is_string(const Term& list) {
+    constexpr std::size_t kMostInString = 65535;
     if (list.size() > kMostInString || !list.tail().is_nil()) return false;
     for (const Term& element : list.elements()) {
       if (!element.is_int64() || static_cast<std::uint64_t>(TermAccess::integer(element)) > 255)
@@ -210,8 +203,10 @@ class TermEncoder {
   SmallStack<Run, 16> runs_;  // what follows it
 };
 
+}  // namespace
+
 void detail::write_term(Writer& out, const Term& term, AtomEncoding encoding) {
-  TermEncoder(out, encoding).run(term);
+  Encoder(out, encoding).run(term);
 }
 
 void encode(const Term& term, AtomEncoding encoding, Bytes& out) {
@@ -229,93 +224,6 @@ Bytes external_form(const Term& term, AtomEncoding encoding) {
   Bytes out;
   encode(term, encoding, out);
   return out;
-}
-
-// ---- TermWriter -------------------------------------------------------------------------------
-
-struct TermWriter::Output {
-  Bytes bytes;
-  Writer writer{bytes};
-  TermEncoder encoder{writer, AtomEncoding::minor_version_2};
-  bool is_declined = false;
-  std::vector<Term> other_terms;
-};
-
-TermWriter::TermWriter(std::size_t expected_bytes) : out_(new Output) {
-  out_->bytes.reserve(expected_bytes);
-  out_->writer.put(VERSION_MAGIC);
-}
-
-TermWriter::~TermWriter() = default;
-
-void TermWriter::open_tuple(std::size_t arity) {
-  out_->encoder.put_size(SMALL_TUPLE_EXT, LARGE_TUPLE_EXT, arity);
-}
-
-void TermWriter::open_map(std::size_t pairs) { out_->writer.put(MAP_EXT, u32(pairs)); }
-
-std::size_t TermWriter::open_list(std::size_t length) {
-  const std::size_t opened = out_->writer.size();
-  if (length > 0) out_->writer.put(LIST_EXT, u32(length));
-  return opened;
-}
-
-void TermWriter::close_list(std::size_t opened, std::size_t length) {
-  Writer& writer = out_->writer;
-  writer.put(NIL_EXT);
-
-  // A list of small integers has a shorter form, which the encoder knows.
-  constexpr std::size_t kAround = 6;  // LIST_EXT with its length, and NIL_EXT
-  if (length > TermEncoder::kMostInString || writer.size() - opened != kAround + 2 * length) return;
-  writer.flush();
-  if (const Result<Decoded> list = decode_body(BytesView(out_->bytes).substr(opened))) {
-    out_->bytes.resize(opened);
-    out_->encoder.run(list->term);
-  }
-}
-
-void TermWriter::atom(std::string_view name) {
-  out_->writer.put(SMALL_ATOM_UTF8_EXT, u8(name.size()));
-  out_->writer.bytes(name);
-}
-
-void TermWriter::binary(BytesView bytes) {
-  if (bytes.size() > UINT32_MAX) return decline();
-  out_->writer.put(BINARY_EXT, u32(bytes.size()));
-  out_->writer.bytes(bytes);
-}
-
-void TermWriter::integer(std::int64_t value) { out_->encoder.write_integer(value); }
-
-void TermWriter::floats(std::span<const double> values) {
-  // Growing step by step would copy a long list several times.
-  constexpr std::size_t kSize = 1 + sizeof(double), kMany = 1024;
-  if (values.size() >= kMany)
-    out_->bytes.reserve(out_->writer.size() + (values.size() + kMany) * kSize);
-
-  for (const double value : values) {
-    if (!std::isfinite(value)) return decline();
-    out_->encoder.write_float(value);
-  }
-}
-
-void TermWriter::term(const Term& term) {
-  if (TermAccess::has_node(term) && !term.is_atom() && !term.is_binary()) {
-    const TermExtent extent = measure(term);
-    if (extent.depth + kMaxCursorDepth >= kMaxSharedDepth || beyond_some_otp(extent)) decline();
-    out_->other_terms.push_back(term);
-  }
-  out_->encoder.run(term);
-}
-
-void TermWriter::decline() { out_->is_declined = true; }
-
-Term TermWriter::other_terms() const { return Term::list(out_->other_terms); }
-
-std::optional<Bytes> TermWriter::take() {
-  if (out_->is_declined) return std::nullopt;
-  out_->writer.flush();
-  return std::move(out_->bytes);
 }
 
 }  // namespace supervisorring

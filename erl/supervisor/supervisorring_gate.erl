@@ -2,7 +2,7 @@
 %%
 %% There is one process on each member beside a BEAM. A caller by {Sup, Id} has a ticket while its
 %% call is open (supervisorring_tickets). The gate decides nothing: it executes these verbs of the
-%% program, and docs/internals/protocol.md has their arguments and results.
+%% program, and supervisorring_protocol has their arguments and results.
 %%
 %%   pause      holds new calls (supervisorring_waiting), waits for the open ones, then holds casts
 %%   transfer   runs migrate/3 or conflict/3 (supervisorring_transfer)

@@ -28,7 +28,6 @@ end_per_suite(_Config) -> ok.
 init_per_group(languages, Config) ->
     with_client(scripted_kit:init_per_group(embedded, Config));
 init_per_group(three_members, Config) ->
-    Mark = ring_cluster:mark(),
     Env = #{partitions => quorum, cluster_size => 3},
     [First | _] = Light = dropin_kit:members(["a", "c"], Env),
     Members = Light ++ dropin_kit:members(["b"], Env#{weight => 3, join => [node_name("a")]}),
@@ -36,11 +35,11 @@ init_per_group(three_members, Config) ->
      || Member <- Members,
         Options <- [[{name, servers}, {on_demand, scripted_server}], [{name, children}]]],
     [server_kit:await_owners(First, Sup, ?NAMES) || Sup <- [servers, children]],
-    with_client([{mark, Mark}, {members, Members} | Config]).
+    with_client([{members, Members} | Config]).
 
 with_client(Config) -> [{client, ring_cluster:start_client("client", [node_name("a")])} | Config].
 
-end_per_group(Group, Config) -> scripted_kit:end_per_group(Group, Config).
+end_per_group(_Group, _Config) -> ok.
 
 a_first_call_looks_nothing_up(Config) ->
     Sups = [scripted_kit:sup(Kind, lasting) || Kind <- [erlang, beside, c_node]],

@@ -95,7 +95,7 @@ groups() ->
 
 init_per_group(ring, Before) ->
     Workers = cpp_workers:compile("test/ct/workers/scripted_worker.cpp", []),
-    Config = [{mark, ring_cluster:mark()}, {workers, Workers} | Before],
+    Config = [{workers, Workers} | Before],
     Env = #{partitions => quorum, cluster_size => 3, workers => [Workers],
             migrate_timeout_ms => 60000},
     [A | _] = Beams =
@@ -112,7 +112,7 @@ init_per_group(ring, Before) ->
     await_ring(A),
     [{beams, Beams} | Config].
 
-end_per_group(ring, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+end_per_group(ring, _Config) -> ok.
 
 await_ring(A) ->
     [server_kit:await_owners(A, Sup, ?BEAMS) || Sup <- [modules, beside, counters]],

@@ -20,7 +20,7 @@ end_per_suite(_Config) -> ok.
 
 init_per_group(Store, Config) -> scripted_kit:init_per_group(Store, Config).
 
-end_per_group(Store, Config) -> scripted_kit:end_per_group(Store, Config).
+end_per_group(_Store, _Config) -> ok.
 
 %% Each cast counts only in its turn, and the pauses let the server be passivated.
 casts_without_waiting_keep_their_order(Config) ->

@@ -30,7 +30,7 @@ groups() ->
 init_per_group(of_three, Config) -> shared_ring:start(ring_of(["add1", "add2", "add3"]), Config);
 init_per_group(of_two, Config) -> shared_ring:start(ring_of(["temp1", "temp2"]), Config).
 
-end_per_group(_Group, Config) -> shared_ring:stop(Config).
+end_per_group(_Group, _Config) -> ok.
 
 ring_of(Names) ->
     fun(Config) ->

@@ -19,12 +19,6 @@ all() ->
      an_escalation_is_no_boot_loop, an_escalation_is_no_boot_loop_with_postgres,
      an_anonymous_function_gets_one_warning].
 
-init_per_testcase(an_escalation_is_no_boot_loop_with_postgres, Config) ->
-    postgres_kit:if_installed(Config);
-init_per_testcase(_Case, Config) -> Config.
-
-end_per_testcase(_Case, _Config) -> ok.
-
 siblings_notice_nothing(Config) ->
     [First | _] = Members = ring(["a", "b", "c"], #{}, [{on_crash_loop, backoff}]),
     Pids = pids(First),

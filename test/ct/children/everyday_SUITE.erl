@@ -14,11 +14,6 @@ all() ->
      without_persist_in_postgres, without_persist_another_members_children_stay,
      commands_take_ids_as_they_are_typed, commands_reach_a_node_by_ipv6].
 
-init_per_testcase(without_persist_in_postgres, Config) -> postgres_kit:if_installed(Config);
-init_per_testcase(_Case, Config) -> Config.
-
-end_per_testcase(_Case, _Config) -> ok.
-
 ensure_started_gives_one_child(_Config) ->
     [A, _] = ring(["a", "b"], #{}, []),
     in(A, fun() ->

@@ -30,7 +30,7 @@ groups() ->
        a_child_without_handler_is_refused, one_of_a_thousand_starts_the_child]}].
 
 init_per_group(on_one_ring, Config) -> shared_ring:start(ring_for(on_one_ring), Config).
-end_per_group(on_one_ring, Config) -> shared_ring:stop(Config).
+end_per_group(on_one_ring, _Config) -> ok.
 
 %% A ring is a source and three nodes with all counters running. The names are the same in every
 %% ring, so that it is known who owns what: each node owns some of the counters.

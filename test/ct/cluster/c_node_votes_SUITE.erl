@@ -21,7 +21,7 @@ init_per_suite(Config) -> server_kit:init_per_suite(Config).
 end_per_suite(_Config) -> ok.
 
 init_per_group(embedded, Config) -> Config;
-init_per_group(postgres, Config) -> postgres_kit:if_installed([{postgres, true} | Config]).
+init_per_group(postgres, Config) -> [{postgres, true} | Config].
 end_per_group(_Store, _Config) -> ok.
 
 one_beam_outlives_three_c_nodes(Config) -> outlive(["dev1"], 1, 0, Config).

@@ -28,7 +28,7 @@ groups() ->
        a_program_starts_what_it_is_handed]}].
 
 init_per_group(on_one_ring, Config) -> shared_ring:start(fun ring/1, Config).
-end_per_group(on_one_ring, Config) -> shared_ring:stop(Config).
+end_per_group(on_one_ring, _Config) -> ok.
 
 init_per_testcase(_Case, Config) -> shared_ring:or_own(fun ring/1, Config).
 

@@ -17,14 +17,9 @@
 
 suite() -> [{timetrap, {seconds, 90}}].
 
-all() -> [under_quorum, under_keep_all, voters_of_0_3_upgrade_with_a_stop, {group, postgres}].
-
-groups() ->
-    [{postgres, [with_postgres_under_quorum, with_postgres_under_keep_all,
-                 a_schema_in_use_by_0_3_keeps_its_version]}].
-
-init_per_group(postgres, Config) -> postgres_kit:if_installed(Config).
-end_per_group(postgres, _Config) -> ok.
+all() ->
+    [under_quorum, under_keep_all, voters_of_0_3_upgrade_with_a_stop, with_postgres_under_quorum,
+     with_postgres_under_keep_all, a_schema_in_use_by_0_3_keeps_its_version].
 
 under_quorum(_Config) -> kept_apart(?QUORUM, hellos()).
 under_keep_all(_Config) -> kept_apart(?KEEP_ALL, hellos()).

@@ -63,11 +63,8 @@ reloads_lose_nothing_in_memory(_Config) -> reload_under_load(["a"], #{store => m
 reloads_lose_nothing_under_quorum(_Config) ->
     reload_under_load(["a", "b", "c"], #{partitions => quorum, cluster_size => 3}).
 
-reloads_lose_nothing_with_postgres(Config) ->
-    case postgres_kit:if_installed(Config) of
-        {skip, _} = Skip -> Skip;
-        _ -> reload_under_load(["a"], #{store => postgres_kit:url(postgres_kit:start("database"))})
-    end.
+reloads_lose_nothing_with_postgres(_Config) ->
+    reload_under_load(["a"], #{store => postgres_kit:url(postgres_kit:start("database"))}).
 
 reload_under_load(Names, Env) ->
     Library = copy(cpp_workers:compile("test/ct/workers/scripted_worker.cpp", []), "scripted.so"),

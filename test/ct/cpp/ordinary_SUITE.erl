@@ -20,10 +20,6 @@ init_per_suite(Config) ->
 
 end_per_suite(_Config) -> ok.
 
-init_per_testcase(_Case, Config) -> [{mark, ring_cluster:mark()} | Config].
-
-end_per_testcase(_Case, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
-
 a_worker_uses_its_process_freely(Config) ->
     Env = #{workers => [proplists:get_value(workers, Config)], data_dir => "relative",
             http => "127.0.0.1:0"},
@@ -74,12 +70,8 @@ thread_sanitizer_reports_only_a_real_race(_Config) ->
 slow_starts_fail_no_call(Config) -> slow_starts(#{}, [], Config).
 
 slow_starts_fail_no_call_with_postgres(Config) ->
-    case postgres_kit:if_installed(Config) of
-        {skip, _} = Skip -> Skip;
-        _ ->
-            Url = postgres_kit:url(postgres_kit:start("database")),
-            slow_starts(#{store => Url}, ["--store", Url], Config)
-    end.
+    Url = postgres_kit:url(postgres_kit:start("database")),
+    slow_starts(#{store => Url}, ["--store", Url], Config).
 
 %% Draining the BEAM a and the C node x moves workers between all kinds of members at once.
 slow_starts(Env, Flags, Config) ->

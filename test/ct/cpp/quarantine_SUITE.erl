@@ -24,12 +24,6 @@ init_per_suite(Config) ->
 
 end_per_suite(_Config) -> ok.
 
-init_per_testcase(a_first_start_kills_one_node_with_postgres, Config) ->
-    postgres_kit:if_installed(Config);
-init_per_testcase(_Case, Config) -> Config.
-
-end_per_testcase(_Case, _Config) -> ok.
-
 the_crash_line_names_the_child(Config) ->
     Beam = beam(#{}, []),
     [begin

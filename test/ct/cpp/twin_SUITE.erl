@@ -36,7 +36,6 @@ init_per_suite(Config) ->
 end_per_suite(_Config) -> ok.
 
 init_per_group(ring, Config) ->
-    Mark = ring_cluster:mark(),
     [Beam] = dropin_kit:members(["a"]),
     Source = filename:join(ring_cluster:root(), <<"test/ct/user_code/twin_states.exs">>),
     in(Beam, fun() ->
@@ -50,9 +49,9 @@ init_per_group(ring, Config) ->
      || {Sup, Options} <- ?NATIVE],
     c_node("x", [Sup || {Sup, _} <- ?NATIVE], Config),
     [server_kit:await_owners(Beam, Sup, ["x"]) || {Sup, _} <- ?NATIVE],
-    [{beam, Beam}, {mark, Mark} | Config].
+    [{beam, Beam} | Config].
 
-end_per_group(ring, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+end_per_group(ring, _Config) -> ok.
 
 %% States
 

@@ -24,7 +24,7 @@ all() ->
 
 init_per_suite(Before) ->
     Workers = cpp_workers:compile("test/ct/workers/scripted_worker.cpp", []),
-    Config = [{mark, ring_cluster:mark()}, {workers, Workers} | Before],
+    Config = [{workers, Workers} | Before],
     Beams = dropin_kit:members(["a", "b"], #{workers => [Workers]}),
     [server_kit:supervise(Beam, [{name, Sup}, {on_demand, scripted_server}, {members, beam} | More])
      || Beam <- Beams, {Sup, _, More} <- ?SUPS],
@@ -32,7 +32,7 @@ init_per_suite(Before) ->
               || Name <- ["x", "y"]],
     [{a, hd(Beams)}, {x, X} | Config].
 
-end_per_suite(Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+end_per_suite(_Config) -> ok.
 
 %% The calls exited with reply_lost after half a second. These are more than move at once.
 a_server_serves_until_its_reply_has_left(Config) ->

@@ -19,10 +19,7 @@ groups() ->
 
 init_per_group(embedded, Config) -> ring(["a", "b"], #{partitions => quorum}, Config);
 init_per_group(postgres, Config) ->
-    case postgres_kit:if_installed(Config) of
-        {skip, _} = Skip -> Skip;
-        _ -> ring(["p"], #{store => postgres_kit:url(postgres_kit:start("database"))}, Config)
-    end.
+    ring(["p"], #{store => postgres_kit:url(postgres_kit:start("database"))}, Config).
 
 end_per_group(_Group, _Config) -> ok.
 

@@ -23,18 +23,13 @@ init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
 end_per_suite(_Config) -> ok.
 
-init_per_group(embedded, Config) -> ring(#{}, [], [{mark, ring_cluster:mark()} | Config]);
+init_per_group(embedded, Config) -> ring(#{}, [], Config);
 init_per_group(postgres, Config) ->
-    case postgres_kit:if_installed(Config) of
-        {skip, _} = Skip -> Skip;
-        _ ->
-            Mark = ring_cluster:mark(),
-            Server = postgres_kit:start("database"),
-            Url = postgres_kit:url(Server),
-            ring(#{store => Url}, ["--store", Url], [{mark, Mark}, {server, Server} | Config])
-    end.
+    Server = postgres_kit:start("database"),
+    Url = postgres_kit:url(Server),
+    ring(#{store => Url}, ["--store", Url], [{server, Server} | Config]).
 
-end_per_group(Store, Config) -> scripted_kit:end_per_group(Store, Config).
+end_per_group(_Store, _Config) -> ok.
 
 ring(Env, Flags, Config) ->
     [Beam, CNode] = Ports = [free_port:reserve(), free_port:reserve()],

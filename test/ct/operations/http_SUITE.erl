@@ -21,7 +21,7 @@ groups() ->
                   prometheus_takes_metrics_and_alerts]}].
 
 init_per_group(on_one_ring, Config) -> shared_ring:start(fun beam_and_c_node/1, Config).
-end_per_group(on_one_ring, Config) -> shared_ring:stop(Config).
+end_per_group(on_one_ring, _Config) -> ok.
 
 %% Each is a ring of one.
 beam_and_c_node(Config) ->

@@ -27,7 +27,7 @@ end_per_suite(_Config) -> ok.
 
 init_per_group(Store, Config) -> scripted_kit:init_per_group(Store, Config).
 
-end_per_group(Store, Config) -> scripted_kit:end_per_group(Store, Config).
+end_per_group(_Store, _Config) -> ok.
 
 %% Health
 

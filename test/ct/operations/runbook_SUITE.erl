@@ -28,15 +28,11 @@ init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
 end_per_suite(_Config) -> ok.
 
-init_per_testcase(Case, Config) ->
+init_per_testcase(_Case, Config) ->
     put(directory, proplists:get_value(priv_dir, Config)),
-    Marked = [{mark, ring_cluster:mark()} | Config],
-    case has(atom_to_list(Case), "postgres") of
-        true -> postgres_kit:if_installed(Marked);
-        false -> Marked
-    end.
+    Config.
 
-end_per_testcase(_Case, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+end_per_testcase(_Case, _Config) -> ok.
 
 under_quorum(Config) -> follow_all(#{partitions => quorum}, Config).
 

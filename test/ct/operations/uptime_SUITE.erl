@@ -25,15 +25,9 @@ init_per_suite(Config) ->
 
 end_per_suite(_Config) -> ok.
 
-init_per_group(Store, Config) ->
-    case Store =:= postgres andalso postgres_kit:if_installed(Config) of
-        {skip, _} = Skip -> Skip;
-        _ ->
-            Mark = ring_cluster:mark(),
-            [{mark, Mark}, {ring, uptime_actions:start_ring(Store, Config)} | Config]
-    end.
+init_per_group(Store, Config) -> [{ring, uptime_actions:start_ring(Store, Config)} | Config].
 
-end_per_group(_Store, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+end_per_group(_Store, _Config) -> ok.
 
 questions(Config) -> stays_level(questions, #{}, Config).
 

@@ -39,10 +39,9 @@ end_per_suite(_Config) -> ok.
 init_per_group(installed_otp, Config) -> ring(default, Config);
 init_per_group(otp_29, Config) -> with_otp("29", fun() -> ring("29", Config) end).
 
-end_per_group(_Group, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+end_per_group(_Group, _Config) -> ok.
 
 ring(Otp, Config) ->
-    Mark = ring_cluster:mark(),
     Beam = ring_cluster:start_dropin({"a", #{otp => Otp}},
                                      #{workers => [proplists:get_value(workers, Config)]}),
     [server_kit:supervise(Beam, [{name, Sup}, {on_demand, Module}, {members, [node_name(Host)]}])
@@ -53,7 +52,7 @@ ring(Otp, Config) ->
     server_kit:await_owners(Beam, c_node, ["x"]),
     server_kit:await_owners(Beam, pool, ["a", "x"]),
     in(Beam, fun() -> [{ok, _} = start(id_at(Node, oracle), []) || Node <- members()] end),
-    [{beam, Beam}, {mark, Mark} | Config].
+    [{beam, Beam} | Config].
 
 %% Agreement
 

@@ -34,10 +34,9 @@ init_per_suite(Config) ->
 end_per_suite(_Config) -> ok.
 
 init_per_group(Kind, Config) ->
-    Mark = ring_cluster:mark(),
-    [{mark, Mark}, {cluster, start(Kind, proplists:get_value(tools, Config))} | Config].
+    [{cluster, start(Kind, proplists:get_value(tools, Config))} | Config].
 
-end_per_group(_Kind, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+end_per_group(_Kind, _Config) -> ok.
 
 erl_call(Config) -> compare(erl_call, Config).
 jinterface(Config) -> compare(jinterface, Config).

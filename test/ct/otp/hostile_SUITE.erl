@@ -40,7 +40,7 @@ init_per_group(Carrier, Config) ->
     end),
     Target.
 
-end_per_group(_Carrier, Config) -> wire_kit:stop_target(Config).
+end_per_group(_Carrier, _Config) -> raw_peer:speak_tls(none).
 
 %% Without the cookie
 

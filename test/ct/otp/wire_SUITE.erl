@@ -7,8 +7,7 @@
 
 -import(ring_cluster, [in/2]).
 -import(wire_kit,
-        [answer/2, eventually_logged/3, is_well/1, log_size/1, rss_kib/1, start_target/3,
-         stop_target/1]).
+        [answer/2, eventually_logged/3, is_well/1, log_size/1, rss_kib/1, start_target/3]).
 
 -define(LIMIT, (64 bsl 20)).
 
@@ -28,7 +27,7 @@ cases() ->
 
 init_per_group(Carrier, Config) -> start_target(Carrier, [], Config).
 
-end_per_group(_Carrier, Config) -> stop_target(Config).
+end_per_group(_Carrier, _Config) -> raw_peer:speak_tls(none).
 
 %% After the handshake
 

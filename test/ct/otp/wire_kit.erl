@@ -2,8 +2,7 @@
 -module(wire_kit).
 -include_lib("stdlib/include/assert.hrl").
 
--export([answer/2, eventually_logged/3, is_well/1, log_size/1, rss_kib/1, start_target/3,
-         stop_target/1]).
+-export([answer/2, eventually_logged/3, is_well/1, log_size/1, rss_kib/1, start_target/3]).
 
 -import(ring_cluster, [in/2]).
 -import(eventually, [eventually/2]).
@@ -13,12 +12,11 @@
 
 %% A BEAM and the program that is attacked, which runs my_sup. Peers made by hand speak as they do.
 start_target(Carrier, Arguments, Config) ->
-    Mark = ring_cluster:mark(),
     {BeamFlags, Flags} = speak(Carrier, proplists:get_value(priv_dir, Config)),
     #{node := DevNode} = Dev = ring_cluster:start_beam("dev", BeamFlags),
     Program = ring_cluster:start_ringnode("target",
                                           Flags ++ my_sup:arguments(DevNode) ++ Arguments),
-    [{mark, Mark}, {beam, Dev}, {program, Program} | Config].
+    [{beam, Dev}, {program, Program} | Config].
 
 speak(tcp, _Dir) ->
     {[], []};
@@ -31,10 +29,6 @@ speak(tls, Private) ->
     ok = ssl:clear_pem_cache(),  % the files of another suite had the same names
     ok = raw_peer:speak_tls(certificates:own(Dir) ++ [{verify, verify_none}, {log_level, none}]),
     {["-proto_dist", "inet_tls", "-ssl_dist_optfile", File], ["--tls", File]}.
-
-stop_target(Config) ->
-    ok = raw_peer:speak_tls(none),
-    ring_cluster:stop_since(proplists:get_value(mark, Config)).
 
 %% A new connection, an old one and every child are served at once.
 is_well(Config) ->

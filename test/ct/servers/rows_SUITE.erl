@@ -31,10 +31,10 @@ init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
 end_per_suite(_Config) -> ok.
 
-init_per_group(of_own_ring, Config) -> [{mark, ring_cluster:mark()} | Config];
+init_per_group(of_own_ring, Config) -> Config;
 init_per_group(Group, Config) -> scripted_kit:init_per_group(Group, Config).
 
-end_per_group(Group, Config) -> scripted_kit:end_per_group(Group, Config).
+end_per_group(_Group, _Config) -> ok.
 
 %% The requests of a batch are queued at once, so most of them read what is not saved yet.
 rows_are_an_ordered_map(Config) ->
@@ -307,7 +307,7 @@ rows_are_backed_up_and_exported(Config) ->
     end)).
 
 %% Each call appends a row and reads the last two, while its server is handed off and back.
-rows_move_with_their_servers(Config) ->
+rows_move_with_their_servers(_Config) ->
     [A] = dropin_kit:members(["a"]),
     Options = [{name, moving}, {on_demand, scripted_server}],
     server_kit:supervise(A, Options),
@@ -331,8 +331,7 @@ rows_move_with_their_servers(Config) ->
                      ?assertEqual([{N, N} || N <- lists:seq(1, Count)], all_of(Id, log))
              end
          end || Caller <- Callers]
-    end),
-    ring_cluster:stop_since(proplists:get_value(mark, Config)).
+    end).
 
 append(Id, N) ->
     Last = [{Key, Key} || Key <- [N - 1, N], Key > 0],

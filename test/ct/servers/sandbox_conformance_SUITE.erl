@@ -31,7 +31,7 @@ of_messages() ->
 
 init_per_group(Group, Config) -> scripted_kit:init_per_group(Group, Config).
 
-end_per_group(Group, Config) -> scripted_kit:end_per_group(Group, Config).
+end_per_group(_Group, _Config) -> ok.
 
 servers(Case, Config) -> server_conformance_SUITE:Case(Config).
 

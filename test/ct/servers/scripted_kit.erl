@@ -3,7 +3,7 @@
 -module(scripted_kit).
 -include_lib("stdlib/include/assert.hrl").
 
--export([async/1, await_notes/2, await_passivation/1, each/3, each/4, end_per_group/2, eventually/2,
+-export([async/1, await_notes/2, await_passivation/1, each/3, each/4, eventually/2,
          evict/1, figures/1, flag/0, init_per_group/2, init_per_suite/1, keyed/3, kill/1, new_id/1,
          occupy/2, pid/1, result/1, ring/3, run/2, send/2, send/3, set/1, stored/1, sup/2]).
 
@@ -18,25 +18,17 @@
 init_per_suite(Config) ->
     [{workers, cpp_workers:compile("test/ct/workers/scripted_worker.cpp", [])} | Config].
 
-init_per_group(embedded, Config) -> ring(#{}, [], [{mark, ring_cluster:mark()} | Config]);
+init_per_group(embedded, Config) -> ring(#{}, [], Config);
 init_per_group(sandbox, Config) ->
-    Mark = ring_cluster:mark(),
     Beam = ring_cluster:start_beam("a", ["-pa" | legacy_project:elixir_ebins()]),
     load_elixir_server(Beam),
     in(Beam, fun sandbox_kit:count_crashes/0),
-    [{mark, Mark}, {member, Beam}, {sandbox, true} | Config];
+    [{member, Beam}, {sandbox, true} | Config];
 init_per_group(strict_sandbox, Config) -> [{strict, true} | init_per_group(sandbox, Config)];
 init_per_group(postgres, Config) ->
-    case postgres_kit:if_installed(Config) of
-        {skip, _} = Skip -> Skip;
-        _ ->
-            Mark = ring_cluster:mark(),
-            Server = postgres_kit:start("database"),
-            Url = postgres_kit:url(Server),
-            ring(#{store => Url}, ["--store", Url], [{mark, Mark}, {server, Server} | Config])
-    end.
-
-end_per_group(_Backend, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+    Server = postgres_kit:start("database"),
+    Url = postgres_kit:url(Server),
+    ring(#{store => Url}, ["--store", Url], [{server, Server} | Config]).
 
 ring(Env, Flags, Config) ->
     [Beam] = dropin_kit:members(["a"], Env#{workers => [proplists:get_value(workers, Config)]}),

@@ -33,18 +33,11 @@ init_per_suite(Config) -> server_kit:init_per_suite(Config).
 end_per_suite(_Config) -> ok.
 
 init_per_group(postgres, Config) ->
-    case postgres_kit:if_installed(Config) of
-        {skip, _} = Skip -> Skip;
-        _ ->
-            Mark = ring_cluster:mark(),
-            Url = postgres_kit:url(postgres_kit:start("database")),
-            [{mark, Mark} | ring(beam, #{store => Url}, Config)]
-    end;
-init_per_group(Kind, Config) ->
-    Mark = ring_cluster:mark(),
-    [{mark, Mark} | ring(Kind, #{}, Config)].
+    Url = postgres_kit:url(postgres_kit:start("database")),
+    ring(beam, #{store => Url}, Config);
+init_per_group(Kind, Config) -> ring(Kind, #{}, Config).
 
-end_per_group(_Kind, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+end_per_group(_Kind, _Config) -> ok.
 
 ring(c_node, Env, Config) ->
     [Beam] = dropin_kit:members(["a"], Env),

@@ -24,12 +24,8 @@ end_per_suite(_Config) -> ok.
 on_the_embedded_store(Config) -> check(ring(#{}, [], Config)).
 
 on_postgres(Config) ->
-    case postgres_kit:if_installed(Config) of
-        {skip, _} = Skip -> Skip;
-        _ ->
-            Url = postgres_kit:url(postgres_kit:start("database")),
-            check(ring(#{store => Url}, ["--store", Url], Config))
-    end.
+    Url = postgres_kit:url(postgres_kit:start("database")),
+    check(ring(#{store => Url}, ["--store", Url], Config)).
 
 a_renamed_module_takes_over(_Config) ->
     [A] = dropin_kit:members(["a"], #{}),

@@ -41,7 +41,7 @@ end_per_suite(_Config) -> ok.
 
 init_per_group(Group, Config) -> scripted_kit:init_per_group(Group, Config).
 
-end_per_group(Group, Config) -> scripted_kit:end_per_group(Group, Config).
+end_per_group(_Group, _Config) -> ok.
 
 a_reply_does_not_wait_for_a_later_handler(Config) ->
     each(Config, lasting, fun(Id) ->

@@ -31,7 +31,7 @@ init_per_group(Backend, Config) ->
     Ring = scripted_kit:init_per_group(Backend, Config),
     [{client, ring_cluster:start_client("client", [ring_cluster:node_name("a")])} | Ring].
 
-end_per_group(Backend, Config) -> scripted_kit:end_per_group(Backend, Config).
+end_per_group(_Backend, _Config) -> ok.
 
 %% On a slow machine, pings and a few separate acknowledgements add to them.
 a_call_takes_two_packets(Config) ->

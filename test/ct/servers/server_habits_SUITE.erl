@@ -13,13 +13,12 @@ all() ->
      init_subscribes_again_after_a_crash, a_timeout_can_have_a_message].
 
 init_per_suite(Config) ->
-    Mark = ring_cluster:mark(),
     [Member] = dropin_kit:members(["a"]),
     {ok, _} = ring_cluster:in(Member, fun() -> pg:start(habits_server) end),
     server_kit:supervise(Member, [{name, habits}, {on_demand, habits_server}]),
-    [{member, Member}, {mark, Mark} | Config].
+    [{member, Member} | Config].
 
-end_per_suite(Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+end_per_suite(_Config) -> ok.
 
 messages_to_itself_keep_their_order(Config) ->
     on(Config, fun() ->

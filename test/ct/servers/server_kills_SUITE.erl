@@ -19,10 +19,6 @@ all() -> [embedded, postgres, keys_of_cpp_callers_do_not_repeat_after_a_restart]
 init_per_suite(Config) -> server_kit:init_per_suite(Config).
 end_per_suite(_Config) -> ok.
 
-init_per_testcase(postgres, Config) -> postgres_kit:if_installed(Config);
-init_per_testcase(_Case, Config) -> Config.
-end_per_testcase(_Case, _Config) -> ok.
-
 embedded(Config) -> run(#{}, [], Config).
 
 postgres(Config) ->

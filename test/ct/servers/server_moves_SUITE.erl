@@ -31,21 +31,16 @@ init_per_suite(Config) ->
 end_per_suite(_Config) -> ok.
 
 init_per_group(Name, Config) ->
-    Marked = [{mark, ring_cluster:mark()} | Config],
     Quorum = #{partitions => quorum, cluster_size => 3},
     case lists:keyfind(Name, 1, ?RINGS) of
-        {_, Kind, embedded} -> ring(Kind, Quorum, Marked);
-        {_, Kind, keep_all} -> ring(Kind, #{}, Marked);
+        {_, Kind, embedded} -> ring(Kind, Quorum, Config);
+        {_, Kind, keep_all} -> ring(Kind, #{}, Config);
         {_, Kind, postgres} ->
-            case postgres_kit:if_installed(Config) of
-                {skip, _} = Skip -> Skip;
-                _ ->
-                    Url = postgres_kit:url(postgres_kit:start(atom_to_list(Name))),
-                    ring(Kind, Quorum#{store => Url}, Marked)
-            end
+            Url = postgres_kit:url(postgres_kit:start(atom_to_list(Name))),
+            ring(Kind, Quorum#{store => Url}, Config)
     end.
 
-end_per_group(_Name, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+end_per_group(_Name, _Config) -> ok.
 
 %% The cases run on a, and drain b.
 ring(c_node, Env, Config) ->

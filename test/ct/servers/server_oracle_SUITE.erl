@@ -23,7 +23,6 @@ suite() -> [{timetrap, {minutes, 60}}].
 all() -> [modules_behave_like_a_gen_server, classes_behave_like_a_gen_server].
 
 init_per_suite(Config) ->
-    Mark = ring_cluster:mark(),
     Workers = cpp_workers:compile("test/ct/workers/compared_worker.cpp", []),
     [Beam] = dropin_kit:members(["a"], #{workers => [Workers], sync => false}),
     [server_kit:supervise(Beam, [{name, Sup}, {on_demand, Module}, {max_restarts, 1000}])
@@ -35,7 +34,7 @@ init_per_suite(Config) ->
         [logger:remove_handler(Handler) || Handler <- logger:get_handler_ids()],
         ok = logger:add_handler(?MODULE, ?MODULE, #{level => error})
     end),
-    [{beam, Beam}, {mark, Mark} | Config].
+    [{beam, Beam} | Config].
 
 %% The scripts use Elixir's tasks, and the newer OTP cannot load the system's Elixir.
 add_elixir({error, _}, Root) ->
@@ -43,7 +42,7 @@ add_elixir({error, _}, Root) ->
 add_elixir({module, _}, _Root) ->
     true.
 
-end_per_suite(Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+end_per_suite(_Config) -> ok.
 
 modules_behave_like_a_gen_server(Config) -> for_seeds(Config, beam, [module, unit_test]).
 

@@ -32,7 +32,7 @@ end_per_suite(_Config) -> ok.
 
 init_per_group(Backend, Config) -> scripted_kit:init_per_group(Backend, Config).
 
-end_per_group(Backend, Config) -> scripted_kit:end_per_group(Backend, Config).
+end_per_group(_Backend, _Config) -> ok.
 
 %% The second attempt got the saved reply of an inner call that the first had undone.
 a_failure_after_inner_calls_is_remembered(Config) ->

@@ -33,7 +33,7 @@ end_per_suite(_Config) -> ok.
 
 init_per_group(Group, Config) -> scripted_kit:init_per_group(Group, [delivers | Config]).
 
-end_per_group(Group, Config) -> scripted_kit:end_per_group(Group, Config).
+end_per_group(_Group, _Config) -> ok.
 
 a_meta_reaches_only_its_own_callback(Config) -> each(Config, lasting, fun sends_metas/1).
 

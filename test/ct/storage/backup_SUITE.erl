@@ -19,11 +19,6 @@ all() ->
      an_incomplete_restore_delivers_nothing, a_survivor_is_backed_up_with_a_warning,
      every_byte_of_version_3_counts].
 
-init_per_testcase(the_bank_in_postgres_keeps_its_sum, Config) -> postgres_kit:if_installed(Config);
-init_per_testcase(_Case, Config) -> Config.
-
-end_per_testcase(_Case, _Config) -> ok.
-
 the_embedded_bank_keeps_its_sum(Config) ->
     keeps_its_sum(#{partitions => quorum}, #{partitions => quorum}, Config).
 

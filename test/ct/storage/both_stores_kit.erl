@@ -1,24 +1,16 @@
 %% A ring of two members that the cases of a group share. The group is `embedded' or `postgres'.
 -module(both_stores_kit).
 
--export([init_per_group/2, end_per_group/1, on/2, ringnode/2, supervise/2, unsupervise/2]).
+-export([init_per_group/2, on/2, ringnode/2, supervise/2, unsupervise/2]).
 
 -define(NAMES, ["a", "b"]).
 
-init_per_group(embedded, Config) ->
-    start(#{partitions => quorum}, [{mark, ring_cluster:mark()} | Config]);
+init_per_group(embedded, Config) -> start(#{partitions => quorum}, Config);
 init_per_group(postgres, Config) ->
-    case postgres_kit:if_installed(Config) of
-        {skip, _} = Skip -> Skip;
-        _ ->
-            Mark = ring_cluster:mark(),
-            Server = postgres_kit:start("database"),
-            start(#{store => postgres_kit:url(Server)}, [{mark, Mark} | Config])
-    end.
+    Server = postgres_kit:start("database"),
+    start(#{store => postgres_kit:url(Server)}, Config).
 
 start(Env, Config) -> [{members, dropin_kit:members(?NAMES, Env)} | Config].
-
-end_per_group(Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
 
 members(Config) -> proplists:get_value(members, Config).
 

@@ -28,9 +28,9 @@ groups() ->
     [{on_one_ring, [reading_an_unknown_id_stores_nothing, a_hung_bystander_holds_up_no_save]}].
 
 init_per_group(on_one_ring, Config) ->
-    shared_ring:start(fun(Marked) -> [{members, ring(?THREE, ?README)} | Marked] end, Config).
+    shared_ring:start(fun(Shared) -> [{members, ring(?THREE, ?README)} | Shared] end, Config).
 
-end_per_group(on_one_ring, Config) -> shared_ring:stop(Config).
+end_per_group(on_one_ring, _Config) -> ok.
 
 members_are_replaced_without_a_loss(Config) ->
     [First | _] = Old = ring(?THREE, ?README),

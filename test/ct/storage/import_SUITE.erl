@@ -22,7 +22,7 @@ groups() ->
 
 init_per_group(Group, Config) -> both_stores_kit:init_per_group(Group, Config).
 
-end_per_group(_Group, Config) -> both_stores_kit:end_per_group(Config).
+end_per_group(_Group, _Config) -> ok.
 
 bad_input_leaves_the_file_alone(Config) ->
     Folder = store_kit:file(Config, "refused"),

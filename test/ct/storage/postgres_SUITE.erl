@@ -24,9 +24,6 @@ all() ->
      revision_2_opens, an_epoch_that_arrives_after_the_handoff_counts,
      a_booting_member_has_no_other_store, a_spec_is_written_with_its_claim].
 
-init_per_suite(Config) -> postgres_kit:if_installed(Config).
-end_per_suite(_Config) -> ok.
-
 init_per_testcase(_Case, Config) -> [{server, postgres_kit:start("database")} | Config].
 end_per_testcase(_Case, _Config) -> ok.
 

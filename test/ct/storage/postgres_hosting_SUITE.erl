@@ -15,9 +15,6 @@ all() ->
      timers_fire_with_one_connection, full_tls_records_are_read,
      a_new_password_is_read_from_the_passfile].
 
-init_per_suite(Config) -> postgres_kit:if_installed(Config).
-end_per_suite(_Config) -> ok.
-
 init_per_testcase(_Case, Config) -> [{server, postgres_kit:start("database")} | Config].
 end_per_testcase(_Case, _Config) -> ok.
 

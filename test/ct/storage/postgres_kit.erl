@@ -2,20 +2,18 @@
 %% replies.
 -module(postgres_kit).
 
--export([if_installed/1, start/1, restart/1, kill/1, url/1, psql/2, psql_file/2]).
+-export([start/1, restart/1, kill/1, url/1, psql/2, psql_file/2]).
 -export([start_proxy/1, start_proxy/2, lose_next_commit/1, hold_marked/1, marked_requests/1]).
 -export([start_pooler/2, start_standby/2, dump/2]).
 
-%% For init_per_suite/1 or init_per_testcase/2. CI installs the server, so there it is required.
-if_installed(Config) ->
-    Why = os:cmd(script() ++ " --bin"),
-    case {filelib:is_dir(string:trim(Why)), os:getenv("REQUIRE_TEST_TOOLS")} of
-        {true, _} -> Config;
-        {false, false} -> {skip, string:trim(Why)};
+%% Without PostgreSQL, this skips the running case or group. CI installs it, so there that fails.
+start(Name) ->
+    Why = string:trim(os:cmd(script() ++ " --bin")),
+    case {filelib:is_dir(Why), os:getenv("REQUIRE_TEST_TOOLS")} of
+        {true, _} -> start(Name, []);
+        {false, false} -> throw({skip, Why});
         {false, _} -> ct:fail(Why)
     end.
-
-start(Name) -> start(Name, []).
 
 start_pooler(Name, #{port := Port}) -> start(Name, ["--pooler", integer_to_list(Port)]).
 

@@ -20,9 +20,6 @@ all() ->
      other_work_delays_only_what_it_locks, a_lost_schema_is_an_error_until_it_is_restored,
      a_role_without_ddl_rights_works, a_restore_uses_short_transactions].
 
-init_per_suite(Config) -> postgres_kit:if_installed(Config).
-end_per_suite(_Config) -> ok.
-
 init_per_testcase(_Case, Config) -> [{server, postgres_kit:start("database")} | Config].
 end_per_testcase(_Case, _Config) -> ok.
 

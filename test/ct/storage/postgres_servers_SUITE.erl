@@ -14,9 +14,6 @@ all() ->
     [an_activation_takes_one_round_trip, an_id_that_was_only_read_leaves_no_row,
      a_damaged_state_fails_its_id_until_it_is_mended, a_c_node_refuses_a_damaged_state].
 
-init_per_suite(Config) -> postgres_kit:if_installed(Config).
-end_per_suite(_Config) -> ok.
-
 init_per_testcase(_Case, Config) -> [{server, postgres_kit:start("database")} | Config].
 end_per_testcase(_Case, _Config) -> ok.
 

@@ -23,7 +23,7 @@ groups() ->
 
 init_per_group(Group, Config) -> both_stores_kit:init_per_group(Group, Config).
 
-end_per_group(_Group, Config) -> both_stores_kit:end_per_group(Config).
+end_per_group(_Group, _Config) -> ok.
 
 %% A copy by calls used to skip upgrade/2, and so turned 25 euros into 25 cents.
 states_keep_their_versions_timers_and_replies(Config) ->

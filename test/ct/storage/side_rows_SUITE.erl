@@ -17,17 +17,12 @@ groups() ->
     Cases = [rows_follow_their_state, a_backup_of_version_2_restores, saved_replies_load],
     [{embedded, Cases}, {postgres, Cases}].
 
-init_per_group(embedded, Config) -> start(embedded, [{mark, ring_cluster:mark()} | Config]);
+init_per_group(embedded, Config) -> start(embedded, Config);
 init_per_group(postgres, Config) ->
-    case postgres_kit:if_installed(Config) of
-        {skip, _} = Skip -> Skip;
-        _ ->
-            Mark = ring_cluster:mark(),
-            Server = postgres_kit:start("database"),
-            start(postgres_kit:url(Server), [{mark, Mark} | Config])
-    end.
+    Server = postgres_kit:start("database"),
+    start(postgres_kit:url(Server), Config).
 
-end_per_group(_Group, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+end_per_group(_Group, _Config) -> ok.
 
 start(Store, Config) ->
     [Member] = dropin_kit:members(["a"], #{store => Store}),

@@ -33,18 +33,13 @@ init_per_suite(Config) ->
 
 end_per_suite(_Config) -> ok.
 
-init_per_group(embedded, Config) -> ring(embedded, [], [{mark, ring_cluster:mark()} | Config]);
+init_per_group(embedded, Config) -> ring(embedded, [], Config);
 init_per_group(postgres, Config) ->
-    case postgres_kit:if_installed(Config) of
-        {skip, _} = Skip -> Skip;
-        _ ->
-            Mark = ring_cluster:mark(),
-            Database = postgres_kit:start("database"),
-            Url = postgres_kit:url(Database),
-            ring(Url, ["--store", Url], [{mark, Mark}, {database, Database} | Config])
-    end.
+    Database = postgres_kit:start("database"),
+    Url = postgres_kit:url(Database),
+    ring(Url, ["--store", Url], [{database, Database} | Config]).
 
-end_per_group(_Group, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+end_per_group(_Group, _Config) -> ok.
 
 ring(Store, Args, Config) ->
     Env = #{store => Store, partitions => quorum},

@@ -15,13 +15,8 @@ suite() -> [{timetrap, {seconds, 180}}].
 
 all() ->
     [an_unnamed_release_grows_to_three, a_node_under_keep_all_grows_to_three,
-     a_directory_is_found_under_both_spellings, {group, postgres}].
-
-groups() -> [{postgres, [a_move_to_postgres_and_back, a_schema_is_found_under_both_spellings]}].
-
-init_per_group(postgres, Config) -> postgres_kit:if_installed(Config).
-
-end_per_group(postgres, _Config) -> ok.
+     a_directory_is_found_under_both_spellings, a_move_to_postgres_and_back,
+     a_schema_is_found_under_both_spellings].
 
 an_unnamed_release_grows_to_three(_Config) ->
     Env = (?README)#{cluster_size := 1, data_dir => data_dir("a")},

@@ -14,12 +14,6 @@ suite() -> [{timetrap, {seconds, 120}}].
 
 all() -> [embedded, embedded_with_sync, memory, postgres, pgbouncer].
 
-init_per_testcase(Case, Config) when Case =:= postgres; Case =:= pgbouncer ->
-    postgres_kit:if_installed(Config);
-init_per_testcase(_Case, Config) -> Config.
-
-end_per_testcase(_Case, _Config) -> ok.
-
 embedded(_Config) -> conforms(#{store => embedded}).
 embedded_with_sync(_Config) -> conforms(#{store => embedded, sync => true}).
 memory(_Config) -> conforms(#{store => memory}).

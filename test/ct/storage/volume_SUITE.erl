@@ -27,7 +27,7 @@ groups() ->
     [{embedded, Cases}, {postgres, Cases}].
 
 init_per_group(embedded, Config) -> Config;
-init_per_group(postgres, Config) -> postgres_kit:if_installed([{postgres, true} | Config]).
+init_per_group(postgres, Config) -> [{postgres, true} | Config].
 
 end_per_group(_Store, _Config) -> ok.
 

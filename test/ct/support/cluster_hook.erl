@@ -1,28 +1,39 @@
 %% Gives every suite a cluster of its own, as rebar.config says: ring_cluster runs while the suite
-%% does, and what a case starts ends with the case.
+%% does, and what a group or a case starts ends with it.
 -module(cluster_hook).
 
--export([init/2, terminate/1]).
--export([pre_init_per_suite/3, pre_init_per_testcase/4, post_end_per_testcase/5]).
+-export([init/2, terminate/1, pre_init_per_suite/3]).
+-export([pre_init_per_group/4, post_init_per_group/5, post_end_per_group/5]).
+-export([pre_init_per_testcase/4, post_init_per_testcase/5, post_end_per_testcase/5]).
 
+%% The state has the marks of the groups and the case that are running, the innermost first.
 init(_Id, _Options) ->
-    {ok, none}.
+    {ok, []}.
 
 pre_init_per_suite(_Suite, Config, _State) ->
     ring_cluster:start(proplists:get_value(priv_dir, Config)),
-    {Config, none}.
+    {Config, []}.
 
-%% A case whose own preparation failed has left what it had started.
-pre_init_per_testcase(_Suite, _Case, Config, Left) ->
-    Left =:= none orelse ring_cluster:stop_since(Left),
-    {Config, ring_cluster:mark()}.
+pre_init_per_group(_Suite, _Group, Config, Marks) -> {Config, [ring_cluster:mark() | Marks]}.
+pre_init_per_testcase(_Suite, _Case, Config, Marks) -> {Config, [ring_cluster:mark() | Marks]}.
+
+%% No end follows a preparation that has failed or skipped.
+post_init_per_group(_Suite, _Group, _Config, Result, Marks) when is_list(Result) -> {Result, Marks};
+post_init_per_group(_Suite, _Group, _Config, Result, Marks) -> leave(Result, Marks).
+post_init_per_testcase(_Suite, _Case, _Config, ok, Marks) -> {ok, Marks};
+post_init_per_testcase(_Suite, _Case, _Config, Result, Marks) -> leave(Result, Marks).
+
+post_end_per_group(_Suite, _Group, _Config, Result, Marks) -> leave(Result, Marks).
 
 %% What the members under these names have logged goes into the case's log first.
-post_end_per_testcase(_Suite, _Case, Config, Result, Mark) ->
+post_end_per_testcase(_Suite, _Case, Config, Result, Marks) ->
     [dropin_kit:log_lines(Name, Beam) || {Name, #{peer := _} = Beam} <- Config,
                                          lists:member(Name, [beam, source, target])],
+    leave(Result, Marks).
+
+leave(Result, [Mark | Outer]) ->
     ring_cluster:stop_since(Mark),
-    {Result, none}.
+    {Result, Outer}.
 
 terminate(_State) ->
     ring_cluster:stop().

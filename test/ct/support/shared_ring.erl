@@ -2,15 +2,10 @@
 %% case may harm a member, and none may depend on an earlier one.
 -module(shared_ring).
 
--export([start/2, stop/1, or_own/2]).
+-export([start/2, or_own/2]).
 
 %% For init_per_group/2. The function forms the ring, and returns the configuration with it.
-start(Form, Config) ->
-    Mark = ring_cluster:mark(),
-    Form([{?MODULE, Mark} | Config]).
-
-%% For end_per_group/2.
-stop(Config) -> ring_cluster:stop_since(proplists:get_value(?MODULE, Config)).
+start(Form, Config) -> Form([{?MODULE, true} | Config]).
 
 %% For init_per_testcase/2. A case outside such a group gets a ring of its own.
 or_own(Form, Config) ->

@@ -28,7 +28,7 @@ end_per_suite(_Config) -> ok.
 
 init_per_group(Backend, Config) -> scripted_kit:init_per_group(Backend, Config).
 
-end_per_group(Backend, Config) -> scripted_kit:end_per_group(Backend, Config).
+end_per_group(_Backend, _Config) -> ok.
 
 the_sender_chooses_the_attempts(Config) ->
     each(Config, idle, fun({Sup, _} = Id) ->

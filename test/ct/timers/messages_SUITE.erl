@@ -37,7 +37,7 @@ end_per_suite(_Config) -> ok.
 
 init_per_group(Backend, Config) -> scripted_kit:init_per_group(Backend, Config).
 
-end_per_group(Backend, Config) -> scripted_kit:end_per_group(Backend, Config).
+end_per_group(_Backend, _Config) -> ok.
 
 %% The C node runs only two of the targets' supervisors.
 messages_keep_their_order(Config) ->

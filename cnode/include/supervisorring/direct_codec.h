@@ -83,6 +83,9 @@ concept DirectInteger = HasShape<T, Shape::integer> && std::numeric_limits<T>::d
 
 template <class T>
 concept PlainDouble = std::same_as<T, double> && HasShape<T, Shape::real>;
+template <class T>
+concept DirectScalar =
+    std::same_as<T, std::string> || PlainDouble<T> || HasShape<T, Shape::integer>;
 
 // These keys have the same order and equality as their terms.
 template <class T>
@@ -115,6 +118,9 @@ constexpr bool may_be_large() {
 
 // ---- reading ----------------------------------------------------------------------------------
 
+template <class T>
+concept ReadInPlace = DirectScalar<T> || DirectOptional<T> ||(DirectContainer<T> && !FixedArray<T>);
+
 class ValueReader {
  public:
   explicit ValueReader(const Term& bytes) : in_(bytes) {}
@@ -131,52 +137,70 @@ class ValueReader {
  private:
   template <class T>
   std::optional<T> read() {
-    constexpr bool kIsDirect = (DirectContainer<T> && !FixedArray<T>) || DirectOptional<T> ||
-                               HasShape<T, Shape::tuple> || std::is_same_v<T, std::string> ||
-                               HasShape<T, Shape::integer> || PlainDouble<T>;
-    if constexpr (kIsDirect) {
-      const TermReader::Place start = in_.place();
-      if (depth_ < kMaxCursorDepth) {
-        ++depth_;
-        std::optional<T> value = read_usual_form<T>();
-        --depth_;
-        if (value || in_.has_failed()) return value;
-      }
-      in_.go_back(start);
+    std::optional<T> value;
+    if constexpr (ReadInPlace<T>) {
+      if (read_in_place(value.emplace())) return value;
+    } else if constexpr (HasShape<T, Shape::tuple>) {
+      const auto read_elements = [&] {
+        auto whole = read_tuple<T>([](auto) { return std::optional<Term>(); },
+                                   std::make_index_sequence<std::tuple_size_v<T>>());
+        if (whole) value.emplace(*std::move(whole));
+        return whole.has_value();
+      };
+      if (attempt(read_elements)) return value;
     }
+    return read_by_codec<T>();
+  }
 
+  template <class T>
+  std::optional<T> read_by_codec() {
     Term term;
-    if (!in_.term(term)) return std::nullopt;
+    if (in_.has_failed() || !in_.term(term)) return std::nullopt;
     std::optional<T> value = decode_as<T>(term, mismatch_);
     if (!value) in_.fail();
     return value;
   }
 
+  // If the form is not the usual one, this goes back to its beginning.
+  template <class Reading>
+  [[gnu::always_inline]] bool attempt(const Reading& reading) {
+    if (depth_ == kMaxCursorDepth) return false;
+    const TermReader::Place start = in_.place();
+    ++depth_;
+    const bool is_read = reading();
+    --depth_;
+
+    if (!is_read) in_.go_back(start);
+    return is_read;
+  }
+
+  // Moving each string to its place took longer than reading it.
+  // REQUIRES: a container or struct is new.
   template <class T>
-  std::optional<T> read_usual_form() {
+  [[gnu::always_inline]] bool read_in_place(T& value) {
     if constexpr (std::is_same_v<T, std::string>) {
-      return std::optional<T>(in_.binary());
+      return in_.binary(value);
     } else if constexpr (PlainDouble<T>) {
-      return in_.real();
+      return in_.real(value);
     } else if constexpr (HasShape<T, Shape::integer>) {
-      const std::optional<std::int32_t> value = in_.integer();
-      if (!value || !std::in_range<T>(*value)) return std::nullopt;
-      return static_cast<T>(*value);
+      return in_.integer(value);
     } else if constexpr (DirectOptional<T>) {
-      if (!in_.is_at(CursorTag::list) && !in_.is_at(CursorTag::map)) return std::nullopt;
-      T value = read<typename T::value_type>();
-      if (!value) return std::nullopt;
-      return std::optional<T>(std::in_place, std::move(value));
-    } else if constexpr (HasShape<T, Shape::tuple>) {
-      return read_tuple<T>([](auto) { return std::optional<Term>(); },
-                           std::make_index_sequence<std::tuple_size_v<T>>());
+      return (in_.is_at(CursorTag::list) || in_.is_at(CursorTag::map)) &&
+             attempt([&] { return read_onto(value); });
     } else if constexpr (DirectStruct<T>) {
-      return read_struct<T>();
+      return attempt([&] { return read_struct(value); });
     } else if constexpr (DirectMap<T>) {
-      return read_map<T>();
+      return attempt([&] { return read_map(value); });
     } else {
-      return read_list<T>();
+      return attempt([&] { return read_list(value); });
     }
+  }
+
+  template <class T>
+  bool read_onto(std::optional<T>& place) {
+    std::optional<T> value = read<T>();
+    if (value) place.emplace(*std::move(value));
+    return value.has_value();
   }
 
   template <class Tuple, class Omitted, std::size_t... I>
@@ -196,55 +220,53 @@ class ValueReader {
   }
 
   template <class List>
-  std::optional<List> read_list() {
+  bool read_list(List& values) {
     const std::optional<std::size_t> length = in_.open_list();
-    if (!length) return std::nullopt;
+    if (!length) return false;
+    if constexpr (PlainDoubles<List>) return in_.floats(*length, values) && in_.close_list();
+    if constexpr (!DoubleEnded<List>) values.reserve(*length);
 
-    List values;
-    if constexpr (PlainDoubles<List>) {
-      if (!in_.floats(*length, values)) return std::nullopt;
-    } else {
-      if constexpr (!DoubleEnded<List>) values.reserve(*length);
-      for (std::size_t i = 0; i < *length; ++i) {
-        auto value = read<typename List::value_type>();
-        if (!value) return std::nullopt;
-        values.push_back(*std::move(value));
+    using T = typename List::value_type;
+    for (std::size_t i = 0; i < *length; ++i) {
+      if constexpr (ReadInPlace<T>) {
+        if (read_in_place(values.emplace_back())) continue;
+        values.pop_back();
       }
+      std::optional<T> value = ReadInPlace<T> ? read_by_codec<T>() : read<T>();
+      if (!value) return false;
+      values.push_back(*std::move(value));
     }
-    if (!in_.close_list()) return std::nullopt;
-    return values;
+    return in_.close_list();
   }
 
   template <class Map>
-  std::optional<Map> read_map() {
+  bool read_map(Map& map) {
     const std::optional<std::size_t> pairs = in_.open_map();
-    if (!pairs) return std::nullopt;
+    if (!pairs) return false;
 
-    Map map;
     for (std::size_t i = 0; i < *pairs; ++i) {
       auto key = read<typename Map::key_type>();
-      if (!key) return std::nullopt;
+      if (!key) return false;
       auto value = read<typename Map::mapped_type>();
-      if (!value || !map.emplace(*std::move(key), *std::move(value)).second) return std::nullopt;
+      if (!value || !map.emplace(*std::move(key), *std::move(value)).second) return false;
     }
-    return map;
+    return true;
   }
 
   // The usual form has each key once, in any order.
   template <class T>
-  std::optional<T> read_struct() {
-    if (in_.open_map() != kKeyCount<T>) return std::nullopt;
+  bool read_struct(T& value) {
+    if (in_.open_map() != kKeyCount<T>) return false;
 
-    std::optional<T> value(std::in_place);
     std::bitset<kKeyCount<T>> seen;
     for (std::size_t pairs = 0; pairs < kKeyCount<T>; ++pairs) {
       const std::optional<std::string_view> key = in_.atom();
-      if (!key) return std::nullopt;
-      const std::size_t field = read_field(*value, *key);
-      if (field == kKeyCount<T> || seen[field]) return std::nullopt;
+      if (!key) return false;
+      const std::size_t field = read_field(value, *key);
+      if (field == kKeyCount<T> || seen[field]) return false;
       seen[field] = true;
     }
-    return value;
+    return true;
   }
 
   // Returns the index of the field, or the number of keys after a failure.
@@ -254,16 +276,23 @@ class ValueReader {
     for_each_field<T>([&](auto field) {
       constexpr std::string_view kKey = key_of(decltype(field)());
       const std::size_t own = index++;
-      if (key != kKey) return;
-      auto member = read<TypeOfField<decltype(field)>>();
-      if (!member) return;
-      value.*field.pointer = *std::move(member);
-      found = own;
+      if (key == kKey && replace(value.*field.pointer)) found = own;
     });
     if constexpr (has_struct_key<T>()) {
       if (key == kStructKey && in_.atom() == kFormOf<T>.module) return index;
     }
     return found;
+  }
+
+  // A container has the field's default in it, so it cannot be read in place.
+  template <class T>
+  bool replace(T& member) {
+    if constexpr (DirectScalar<T>) {
+      if (read_in_place(member)) return true;
+    }
+    std::optional<T> value = read<T>();
+    if (value) member = *std::move(value);
+    return value.has_value();
   }
 
   TermReader in_;

@@ -16,6 +16,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -66,19 +67,38 @@ class TermReader {
   bool close_list() { return is_at(CursorTag::nil) && take(1); }
   // Its text is not checked.
   std::optional<std::string_view> atom() { return sized<std::uint8_t>(CursorTag::atom); }
-  std::optional<BytesView> binary() { return sized<std::uint32_t>(CursorTag::binary); }
-  std::optional<std::int32_t> integer() {
-    if (std::uint8_t small = 0; number_behind(CursorTag::small_integer, small)) return small;
-    if (std::int32_t value = 0; number_behind(CursorTag::integer, value)) return value;
-    return std::nullopt;
-  }
-  std::optional<double> real() {
-    std::uint64_t bits = 0;
-    if (!number_behind(CursorTag::real, bits) || !std::isfinite(std::bit_cast<double>(bits)))
-      return std::nullopt;
-    return std::bit_cast<double>(bits);
-  }
   bool floats(std::size_t count, std::vector<double>& values);
+
+  // These return false if something else is next, and then change nothing.
+  bool binary(std::string& value) {
+    const Place start = place_;
+    const std::optional<BytesView> bytes = sized<std::uint32_t>(CursorTag::binary);
+    if (bytes) value.assign(*bytes);
+    else place_ = start;
+    return bytes.has_value();
+  }
+  template <class Integer>
+  bool integer(Integer& value) {
+    const Place start = place_;
+    std::uint8_t small = 0;
+    std::int32_t number = 0;
+    if (number_behind(CursorTag::small_integer, small)) number = small;
+    else if (!number_behind(CursorTag::integer, number)) return false;
+
+    if (std::in_range<Integer>(number)) value = static_cast<Integer>(number);
+    else place_ = start;
+    return std::in_range<Integer>(number);
+  }
+  bool real(double& value) {
+    const Place start = place_;
+    std::uint64_t bits = 0;
+    if (!number_behind(CursorTag::real, bits)) return false;
+
+    const auto number = std::bit_cast<double>(bits);
+    if (std::isfinite(number)) value = number;
+    else place_ = start;
+    return std::isfinite(number);
+  }
 
   // Takes any term. After a failure the bytes are damaged or beyond a limit, and has_failed().
   bool term(Term& term);
@@ -144,10 +164,12 @@ class TermWriter {
   void close_list(std::size_t opened, std::size_t length);
   // REQUIRES: valid UTF-8 of at most 255 bytes
   [[gnu::always_inline]] void atom(std::string_view name) {
-    put(CursorTag::atom, static_cast<std::uint8_t>(name.size()));
-    std::memcpy(room(name.size()), name.data(), name.size());
+    put_sized<std::uint8_t>(CursorTag::atom, name);
   }
-  void binary(BytesView bytes);
+  void binary(const std::string& bytes) {
+    if (bytes.size() <= kBufferBytes / 2) put_sized<std::uint32_t>(CursorTag::binary, bytes);
+    else large_binary(bytes);
+  }
   void integer(std::int64_t value) {
     if (std::in_range<std::uint8_t>(value)) put(CursorTag::small_integer, std::uint8_t(value));
     else if (std::in_range<std::int32_t>(value)) put(CursorTag::integer, std::uint32_t(value));
@@ -180,6 +202,14 @@ class TermWriter {
   void put(CursorTag tag, Number number) {
     put_at(room(1 + sizeof number), tag, number);
   }
+
+  template <class Size>
+  [[gnu::always_inline]] void put_sized(CursorTag tag, BytesView bytes) {
+    char* const place = room(1 + sizeof(Size) + bytes.size());
+    put_at(place, tag, static_cast<Size>(bytes.size()));
+    std::memcpy(place + 1 + sizeof(Size), bytes.data(), bytes.size());
+  }
+  void large_binary(BytesView bytes);
 
   // REQUIRES: size <= kBufferBytes
   char* room(std::size_t size) {

@@ -81,16 +81,11 @@ void TermWriter::close_list(std::size_t opened, std::size_t length) {
   }
 }
 
-void TermWriter::binary(BytesView bytes) {
+void TermWriter::large_binary(BytesView bytes) {
   if (bytes.size() > UINT32_MAX) return decline();
   put(CursorTag::binary, static_cast<std::uint32_t>(bytes.size()));
-
-  if (bytes.size() <= kBufferBytes) {
-    std::ranges::copy(bytes, room(bytes.size()));
-  } else {
-    flush();
-    bytes_.append(bytes);
-  }
+  flush();
+  bytes_.append(bytes);
 }
 
 void TermWriter::floats(std::span<const double> values) {

@@ -14,7 +14,7 @@
 %% outage.
 -module(supervisorring_call).
 
--export([call/4, cast/3, cast_async/3, pass_on/2, send/2]).
+-export([call/4, call/5, cast/3, cast_async/3, pass_on/2, send/2]).
 -export([place/2, place_of/1, may_repeat/2, relay/1]).
 
 %% A restart takes about as long as one attempt, and less than the shortest sleep. So the pauses
@@ -49,8 +49,13 @@
 
 -spec call(supervisorring:sup(), supervisorring:id(), Request :: term(), timeout()) ->
           Reply :: term().
-call(Sup, Id, Request, Timeout) ->
-    Call = #request{sup = Sup, id = Id, what = {call, Request}, until = until(Timeout)},
+call(Sup, Id, Request, Timeout) -> call(Sup, Id, Request, Timeout, until(Timeout)).
+
+%% The same, for a caller that has just read the clock.
+-spec call(supervisorring:sup(), supervisorring:id(), Request :: term(), timeout(),
+           supervisorring_deadline:t()) -> Reply :: term().
+call(Sup, Id, Request, Timeout, Until) ->
+    Call = #request{sup = Sup, id = Id, what = {call, Request}, until = Until},
     try
         case call_known({Sup, Id}, Request, after_own_casts(Call, Timeout)) of
             {reply, Reply} -> Reply;

@@ -66,6 +66,8 @@
 -define(SAVED, supervisorring_saved_state).
 -define(IS_CONTINUATION(Job), (element(1, Job) =:= continue orelse element(1, Job) =:= at_once)).
 -define(LONGEST_RECEIVE_MS, 4294967295).
+%% A smaller heap would be collected after nearly every call. Hibernation still shrinks it.
+-define(CALLS_HEAP_WORDS, 1598).
 
 %% For the server
 
@@ -112,6 +114,7 @@ order(Handler, Order) ->
 -spec init(Server :: pid(), module(), host(), start(), cause()) -> no_return().
 init(Server, Module, Host, Start, {Callers, Meta}) ->
     put('$initial_call', {Module, init, 1}),
+    _ = process_flag(min_heap_size, ?CALLS_HEAP_WORDS),
     Child = supervisorring_host:child(Host),
     supervisorring_meta:adopt(Meta),
     supervisorring_context:open(Child, activation),

@@ -193,8 +193,8 @@ attempt(Timeout, #call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call)
             again(Call)
     end.
 
-send(Request, Timeout, #call{sandbox = none, sup = Sup, id = Id}) ->
-    supervisorring_call:call(Sup, Id, Request, Timeout);
+send(Request, Timeout, #call{sandbox = none, sup = Sup, id = Id, until = Until}) ->
+    supervisorring_call:call(Sup, Id, Request, Timeout, Until);
 send(Request, Timeout, #call{sandbox = Sandbox, sup = Sup, id = Id}) ->
     supervisorring_sandbox_calls:call({Sup, Id}, Request, Timeout, Sandbox).
 

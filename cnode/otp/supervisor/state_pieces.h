@@ -17,7 +17,8 @@ namespace supervisorring {
 inline constexpr std::size_t kLargestWholeState = kLeastMaxMessage - (1U << 20);
 // The child is paused while its state is sent.
 inline constexpr std::size_t kLargestState = 1U << 30;
-inline constexpr std::size_t kPieceBytes = 4U << 20;
+// The allocator reuses blocks of this size, and would map larger ones anew for each copy.
+inline constexpr std::size_t kPieceBytes = 2U << 20;
 // A handoff has {pieces, Size} in place of {State} at the source, and this atom at the target.
 inline constexpr const char* kInPieces = "pieces";
 

@@ -135,7 +135,17 @@ note(Name) ->
 
 renew(Name, Note) -> store(Name, Note#note{until = supervisorring_deadline:from_timeout(?NOTE_MS)}).
 
-store(Name, Note) -> _ = put(?MODULE, (notes())#{Name => Note}), ok.
+store(Name, Note) ->
+    Notes = notes(),
+    Kept = case is_map_key(Name, Notes) of true -> Notes; false -> swept(Notes) end,
+    _ = put(?MODULE, Kept#{Name => Note}),
+    ok.
+
+%% A caller may never use a name again. It sweeps only at powers of two, to keep the cost linear.
+swept(Notes) when map_size(Notes) band (map_size(Notes) - 1) =:= 0 ->
+    maps:filter(fun(_, #note{until = Until}) -> supervisorring_deadline:left(Until) > 0 end, Notes);
+swept(Notes) ->
+    Notes.
 
 notes() ->
     case get(?MODULE) of

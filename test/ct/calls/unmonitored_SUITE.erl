@@ -196,11 +196,7 @@ flush() ->
 %% Returns a member and a client, and the C node that runs the children.
 ring(Config, Ids) ->
     [#{node := Node} = Member] = dropin_kit:members(["member"]),
-    in(Member, fun() ->
-        Options = [{name, ?SUP}, {members, native}, {max_restarts, 1000}],
-        {ok, Sup} = supervisorring:start_link(Options),
-        unlink(Sup)
-    end),
+    server_kit:supervise(Member, [{name, ?SUP}, {members, native}, {max_restarts, 1000}]),
     CNode = c_node("cpp1", Member, Config),
     eventually(Member, fun() -> supervisorring_ring:up(?SUP) end, [node_name("cpp1")], 15000),
 

@@ -162,11 +162,7 @@ ring(Names, Env, Options) ->
     eventually(First, Misplaced, {[], []}, 10000),
     Members.
 
-supervise(Member, Options) ->
-    in(Member, fun() ->
-        {ok, Pid} = 'Elixir.Supervisorring':start_link([{name, ?SUP} | Options]),
-        unlink(Pid)
-    end).
+supervise(Member, Options) -> server_kit:supervise(Member, [{name, ?SUP} | Options]).
 
 break(Config) ->
     File = filename:join(proplists:get_value(priv_dir, Config), "broken"),

@@ -61,10 +61,7 @@ checkpoints_survive_a_kill(Config) ->
 %% Returns the BEAM, one of two C nodes, and the children that this node holds.
 ring(Config) ->
     [Beam] = dropin_kit:members(["beam"]),
-    in(Beam, fun() ->
-        {ok, Pid} = 'Elixir.Supervisorring':start_link([{name, ?SUP}, {members, native}]),
-        unlink(Pid)
-    end),
+    server_kit:supervise(Beam, [{name, ?SUP}, {members, native}]),
     Names = ["source", "target"],
     Args = ["--join", atom_to_list(node_name("beam")), "--supervisor", atom_to_list(?SUP),
             "--workers", proplists:get_value(workers, Config)],

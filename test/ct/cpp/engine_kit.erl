@@ -34,11 +34,7 @@ start(beside_a_beam, Workers, Names, _Args) ->
     [ok = in(Member, fun global:sync/0) || Member <- Members],
     {Beam, Holders}.
 
-supervise(Member, Owners) ->
-    in(Member, fun() ->
-        {ok, Pid} = 'Elixir.Supervisorring':start_link([{name, ?SUP}, {members, Owners}]),
-        unlink(Pid)
-    end).
+supervise(Member, Owners) -> server_kit:supervise(Member, [{name, ?SUP}, {members, Owners}]).
 
 ids() -> lists:seq(1, 64).
 

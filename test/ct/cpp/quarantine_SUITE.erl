@@ -56,7 +56,7 @@ first_start_kills_one(Config, Env, Args) ->
     eventually(fun() -> length(dead(Nodes)) end, 1, 5000),
     [#{name := Dead}] = dead(Nodes),
     Back = start(Config, Dead, Args),
-    await_owners(Beam, ["x", "y"]),
+    server_kit:await_owners(Beam, ?SUP, ["x", "y"]),
     ?assertMatch({exit, {quarantined, _}}, call(Beam, bad, fine)),
     ?assertMatch({error, _}, add(Beam, bad, fine)),
     ?assertEqual(ok, ask(Beam, delete_child, [bad])),
@@ -181,28 +181,15 @@ blocked_children_hold_up_nobody(Config) ->
 %% A member that defines the supervisor, and by default owns none of its children.
 beam(Env, Options) ->
     [Beam] = dropin_kit:members(["beam"], Env),
-    in(Beam, fun() ->
-        {ok, Pid} = 'Elixir.Supervisorring':start_link([{name, ?SUP}, {members, native} | Options]),
-        unlink(Pid)
-    end),
+    server_kit:supervise(Beam, [{name, ?SUP}, {members, native} | Options]),
     Beam.
 
 c_nodes(Config, Beam, Names, Args) ->
     Nodes = [start(Config, Name, Args) || Name <- Names],
-    await_owners(Beam, Names),
+    server_kit:await_owners(Beam, ?SUP, Names),
     Nodes.
 
-start(Config, Name, Args) ->
-    ring_cluster:start_ringnode(Name, ["--join", atom_to_list(node_name("beam")),
-                                       "--workers", proplists:get_value(workers, Config),
-                                       "--supervisor", atom_to_list(?SUP) | Args]).
-
-await_owners(Beam, Names) ->
-    Ids = lists:seq(1, 99),
-    Owners = fun() -> lists:usort([catch supervisorring:find(?SUP, Id) || Id <- Ids]) end,
-    eventually(Beam, Owners, lists:sort(lists:map(fun ring_cluster:node_name/1, Names)), 15000),
-    [eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0, 15000)
-     || Name <- Names].
+start(Config, Name, Args) -> server_kit:c_node(Name, ["beam"], [?SUP], Args, Config).
 
 dead(Nodes) -> [Node || Node <- Nodes, is_integer(ring_cluster:exit_status(Node))].
 

@@ -210,11 +210,7 @@ ring(Names, Way, Options) ->
     [eventually(fun() -> move_kit:moving(Member) end, 0, 15000) || Member <- Members],
     Members.
 
-run(Member, Options) ->
-    in(Member, fun() ->
-        {ok, Pid} = 'Elixir.Supervisorring':start_link([{name, ?SUP} | Options]),
-        unlink(Pid)
-    end).
+run(Member, Options) -> server_kit:supervise(Member, [{name, ?SUP} | Options]).
 
 add_children(Member, Way) ->
     in(Member, fun() ->

@@ -106,7 +106,7 @@ a_leaver_that_was_paused_reports_what_it_drops(Config) ->
 the_last_member_exits_with_zero(Config) ->
     Beam = beam(),
     Source = start(Config, "source", []),
-    await_owners(Beam, ["source"]),
+    server_kit:await_owners(Beam, ?SUP, ["source"]),
     _ = add_children(Beam),
     ?assertEqual(0, stop(Source)),
     ?assertEqual(length(?IDS), dropped(Source)).
@@ -120,28 +120,16 @@ ring(Config, Other, Args) ->
     Beam = beam(),
     _ = start(Config, Other, []),
     #{node := Node} = Source = start(Config, "source", Args),
-    await_owners(Beam, [Other, "source"]),
+    server_kit:await_owners(Beam, ?SUP, [Other, "source"]),
     {Beam, Source, [Id || {Id, Pid} <- add_children(Beam), node(Pid) =:= Node]}.
 
 %% A member that defines the supervisor and owns none of its children.
 beam() ->
     [Beam] = dropin_kit:members(["beam"]),
-    in(Beam, fun() ->
-        {ok, Pid} = 'Elixir.Supervisorring':start_link([{name, ?SUP}, {members, native}]),
-        unlink(Pid)
-    end),
+    server_kit:supervise(Beam, [{name, ?SUP}, {members, native}]),
     Beam.
 
-start(Config, Name, Args) ->
-    ring_cluster:start_ringnode(Name, ["--join", atom_to_list(node_name("beam")),
-                                       "--workers", proplists:get_value(workers, Config),
-                                       "--supervisor", atom_to_list(?SUP) | Args]).
-
-await_owners(Beam, Names) ->
-    eventually(Beam, fun() -> lists:usort([catch supervisorring:find(?SUP, Id) || Id <- ?IDS]) end,
-               lists:sort(lists:map(fun ring_cluster:node_name/1, Names)), 15000),
-    [eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0, 15000)
-     || Name <- Names].
+start(Config, Name, Args) -> server_kit:c_node(Name, ["beam"], [?SUP], Args, Config).
 
 add_children(Beam) ->
     in(Beam, fun() ->

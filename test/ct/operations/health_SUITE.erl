@@ -34,8 +34,8 @@ end_per_group(_Store, _Config) -> ok.
 ring(Env, Flags, Config) ->
     [Beam, CNode] = Ports = [free_port:reserve(), free_port:reserve()],
     scripted_kit:ring(Env#{http => http_kit:address(Beam)},
-                                  ["--http", http_kit:address(CNode) | Flags],
-                                  [{ports, Ports}, {env, Env} | Config]).
+                      ["--http", http_kit:address(CNode) | Flags],
+                      [{ports, Ports}, {env, Env} | Config]).
 
 servers_are_counted_on_all_members(Config) ->
     each(Config, lasting, fun({Sup, _}) -> [run(new_id(Sup), [{add, 1}]) || _ <- [1, 2, 3]] end),

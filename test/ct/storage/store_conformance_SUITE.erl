@@ -119,11 +119,7 @@ parts() -> [{empty, []}, {small, #{<<"ü"/utf8>> => 1.5}}, {large, binary:copy(<
 restored(Member) ->
     {call(Member, get), [{Part, call(Member, {restored, Part})} || {Part, _} <- parts()]}.
 
-supervise(Member) ->
-    in(Member, fun() ->
-        {ok, Pid} = 'Elixir.Supervisorring':start_link([{name, ?SUP}]),
-        unlink(Pid)
-    end).
+supervise(Member) -> server_kit:supervise(Member, [{name, ?SUP}]).
 
 start_child(Member) ->
     in(Member, fun() -> supervisorring:start_child(?SUP, saving_child:spec(id)) end).

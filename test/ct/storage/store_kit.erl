@@ -38,11 +38,7 @@ restart(Names, Env) ->
     lists:foreach(fun supervise/1, Members),
     Members.
 
-supervise(Member) ->
-    in(Member, fun() ->
-        {ok, Pid} = 'Elixir.Supervisorring':start_link([{name, ?SUP}, {max_restarts, 1000}]),
-        unlink(Pid)
-    end).
+supervise(Member) -> server_kit:supervise(Member, [{name, ?SUP}, {max_restarts, 1000}]).
 
 await_end(Names) ->
     eventually:eventually(fun() -> Names -- ring_cluster:epmd_names() =:= Names end, 30000).

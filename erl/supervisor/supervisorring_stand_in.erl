@@ -261,14 +261,24 @@ is_waiting(#{current_function := {Module, _, _}}) ->
 is_waiting(_Process) ->
     false.
 
-%% A C node has no gate, and spawns the function on the BEAM to which its child moves.
+%% A C node spawns the function on the BEAM to which its child moves.
 -spec runs_migrate(process()) -> boolean().
 runs_migrate(#{initial_call := {supervisorring_transfer, runner, _}}) ->
     true;
 runs_migrate(#{pid := Pid, parent := Parent}) when is_pid(Parent), node(Pid) =:= node() ->
-    supervisorring_routing:has_gate(node(Parent)) =:= false;
+    is_program_of_c_node(Parent);
 runs_migrate(_Process) ->
     false.
+
+%% Clients and C++ children spawn functions too. A connected BEAM that is not ours has no gate
+%% either, and on a C node only the children have a dictionary.
+-spec is_program_of_c_node(pid()) -> boolean().
+is_program_of_c_node(Pid) ->
+    Node = node(Pid),
+    supervisorring_routing:is_ours(Node) andalso
+        supervisorring_routing:has_gate(Node) =:= false andalso
+        supervisorring_remote:multicall([Node], erlang, process_info, [Pid, dictionary], ?ASK_MS)
+            =:= [{ok, {dictionary, []}}].
 
 %% Leaves out the processes that have exited or whose node does not tell.
 -spec inspect([pid()]) -> [process()].

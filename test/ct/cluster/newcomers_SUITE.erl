@@ -17,7 +17,8 @@ all() ->
     [a_c_node_takes_only_the_children_with_a_class, a_crashing_child_goes_back_to_a_beam,
      a_refused_call_fails_the_handoff, a_refused_cast_fails_the_handoff,
      a_move_between_c_nodes_reports_the_state_that_it_drops,
-     a_slow_start_answers_no_caller_by_name, migrate_may_call_the_new_instance_by_name,
+     a_slow_start_answers_no_caller_by_name, a_slow_start_answers_no_erpc_by_name,
+     migrate_may_call_the_new_instance_by_name,
      migrate_may_call_a_c_child_by_name, the_longer_history_survives_with_a_childs_migrate,
      a_c_node_learns_the_policy, a_ring_changes_its_policy_by_restarts,
      a_merge_resets_no_busy_server, a_merge_keeps_rows_that_differ].
@@ -108,6 +109,31 @@ a_slow_start_answers_no_caller_by_name(_Config) ->
     await_nodes(A, Ids, ["a", "b"]),
     await_values(A, Ids),
     ?assertEqual([1000], lists:usort(replies(A, Callers))).
+
+%% A C node runs migrate/3 by erpc too, so these callers were taken for that.
+a_slow_start_answers_no_erpc_by_name(_Config) ->
+    Ids = ids(slow),
+    Definition = {call, specs(Ids, slow) ++ specs(ids(partial), partial)},
+    A = beam("a", [], Definition, #{}),
+    set(A, Ids),
+    server_kit:supervise(A, [{name, relays}, {members, native}]),
+    c_node("x", A, ["--supervisor", "relays"]),
+    await_nodes(A, ids(partial), ["a", "x"]),
+    Spec = ported_child:spec(relay, relay),
+    {ok, Relay} = in(A, fun() -> supervisorring:start_child(relays, Spec) end),
+
+    Web = ring_cluster:start_beam("web"),
+    Get = fun(Id) -> [node_name("b"), gen_server, call, [Id, get]] end,
+    FromBeam = fun(Id) -> try apply(erpc, call, Get(Id)) catch error:_NoNode -> failed end end,
+    FromCpp = fun(Id) -> gen_server:call(Relay, {erpc, Get(Id)}) end,
+    Start = fun(Call) -> [spawn(fun() -> repeat(fun() -> Call(Id) end, []) end) || Id <- Ids] end,
+    Groups = in(Web, fun() -> lists:map(Start, [FromBeam, FromCpp]) end),
+
+    beam("b", [A], Definition, #{}),
+    await_nodes(A, Ids, ["a", "b"]),
+    await_values(A, Ids),
+    ?assertEqual([[1000], [1000]],
+                 [lists:usort(replies(Web, Callers)) -- [failed] || Callers <- Groups]).
 
 migrate_may_call_the_new_instance_by_name(_Config) ->
     Ids = ids(unported),
@@ -261,10 +287,12 @@ beam(Name, Others, Definition, Env) ->
     end),
     Beam.
 
-c_node(Name, #{node := Node}) ->
+c_node(Name, Beam) -> c_node(Name, Beam, []).
+
+c_node(Name, #{node := Node}, Flags) ->
     Library = cpp_workers:compile("test/ct/workers/ported_worker.cpp", []),
     ring_cluster:start_ringnode(Name, ["--join", atom_to_list(Node), "--workers", Library,
-                                       "--supervisor", atom_to_list(?SUP)]).
+                                       "--supervisor", atom_to_list(?SUP) | Flags]).
 
 stop(CNode) ->
     ring_cluster:signal(CNode, "TERM"),

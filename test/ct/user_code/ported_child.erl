@@ -2,13 +2,14 @@
 %% ported_worker.cpp. The supervisor's argument says how migrate/3 sets the new value.
 -module(ported_child).
 
--export([spec/2, partial/2, picky/2, unported/2, slow/2, migrate/2]).
+-export([spec/2, partial/2, picky/2, relay/2, unported/2, slow/2, migrate/2]).
 -export([init/1, migrate/3, handle_call/3, handle_cast/2]).
 
 spec(Id, Kind) -> {Id, {?MODULE, Kind, [{local, Id}, 0]}, permanent, 1000, worker, [?MODULE]}.
 
 partial(Name, Value) -> unported(Name, Value).
 picky(Name, Value) -> unported(Name, Value).
+relay(Name, Value) -> unported(Name, Value).
 unported(Name, Value) -> gen_server:start_link(Name, ?MODULE, {child, Value, 0}, []).
 
 %% It has its name long before it has started, and its start function calls it by that name.

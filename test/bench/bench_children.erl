@@ -43,7 +43,7 @@ measure(Dir, Release, Count) ->
     Lost = Count - sum([New | Members], fun count_marked/0),
     {NewMiB, NewReplaced} = {on(New, peak, []), at(New, fun replaced_programs/0)},
 
-    "" = os:cmd(["kill -KILL " | lists:join(" ", on(New, os_pids, []))]),
+    _ = os:cmd(["kill -KILL " | lists:join(" ", on(New, os_pids, []))]),
     Kill = ms(fun() -> await_placed(Members, Count) end),
     lists:foreach(fun port_close/1, Loops),
 

@@ -115,7 +115,7 @@ thirty(Dir, #{url := Url}) ->
                 end),
                 Rate = bench_quorum:rate(First, Ids, 16),
                 [_ | _] = Lost = Owned(),
-                "" = os:cmd(["kill -KILL " | lists:join(" ", on(New, os_pids, []))]),
+                _ = os:cmd(["kill -KILL " | lists:join(" ", on(New, os_pids, []))]),
                 Kill = bench_quorum:ms(fun() -> on(First, each, [Lost, has_been_updated]) end),
                 on(First, each, [Ids, has_been_updated]),
                 [Join, Kill, Rate]

@@ -99,11 +99,11 @@ it_keeps_its_timeout_when_the_owner_fails(_Config) ->
 %% The child is still there, because it takes its time to terminate.
 a_minority_refuses_it(_Config) ->
     [First | Others] = shortcut_kit:ring(["a", "b", "c"], #{partitions => quorum}),
-    OsPids = lists:join(" ", lists:map(fun shortcut_kit:os_pids/1, Others)),
+    KillOthers = ring_cluster:kill_command(Others),
     in(First, fun() ->
         {Id, Pid} = start_at(node()),
         ok = gen_server:call(Pid, {linger, self()}),
-        "" = os:cmd(["kill -KILL " | OsPids]),
+        "" = os:cmd(KillOthers),
         receive {terminating, Pid} -> ok end,
         ?assertMatch({error, {minority, _, _}}, supervisorring:exec(listed, Id, fun erlang:node/0)),
         Pid ! go

@@ -47,7 +47,7 @@ owners(Sup) -> lists:usort([catch supervisorring:find(Sup, Id) || Id <- lists:se
 
 os_pids(Member) -> in(Member, fun() -> os:getpid() ++ " " ++ ring_cluster:program_pid() end).
 
-kill(Member) -> "" = os:cmd("kill -KILL " ++ os_pids(Member)).
+kill(Member) -> ring_cluster:kill_together([Member]).
 
 while_frozen(Member, Fun) -> hanging_kit:while_frozen(os_pids(Member), Fun).
 

@@ -10,7 +10,7 @@
 -export([start/1, stop/0, mark/0, stop_since/1]).
 -export([start_epmd/0, stop_epmd/0, epmd_names/0, epmd_port/0]).
 -export([start_ringnode/1, start_ringnode/2, run_ringnode/2, run/3, run_args/1,
-         kill/1, kill_together/1, freeze/1,
+         kill/1, kill_together/1, kill_command/1, freeze/1,
          signal/2, exit_status/1, await_exit/2, log/1, command/1, command/2, status/1]).
 -export([start_unnamed/1]).
 -export([start_beam/1, start_beam/2, start_legacy/1, start_legacy/2, start_legacy/3, start_dropin/2,
@@ -173,10 +173,15 @@ kill(#{port := Port, os_pid := OsPid} = Program) ->
 %% and a BEAM restarts its program, so all are frozen first and the programs are killed first.
 -spec kill_together([beam()]) -> ok.
 kill_together(Members) ->
+    "" = os:cmd(kill_command(Members)),
+    ok.
+
+%% Returns the shell command that does so, for a case that runs on another member.
+-spec kill_command([beam()]) -> string().
+kill_command(Members) ->
     OsPids = string:join([in(Member, Pid) || Pid <- [fun program_pid/0, fun os:getpid/0],
                                              Member <- Members], " "),
-    "" = os:cmd(["kill -STOP ", OsPids, "; kill -KILL ", OsPids]),
-    ok.
+    "kill -STOP " ++ OsPids ++ "; kill -KILL " ++ OsPids.
 
 -spec signal(program(), Signal :: string()) -> ok.
 signal(#{os_pid := OsPid}, Signal) ->

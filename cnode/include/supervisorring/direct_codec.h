@@ -145,7 +145,7 @@ class ValueReader {
         auto whole = read_tuple<T>([](auto) { return std::optional<Term>(); },
                                    std::make_index_sequence<std::tuple_size_v<T>>());
         if (whole) value.emplace(*std::move(whole));
-        return whole.has_value();
+        return value.has_value();
       };
       if (attempt(read_elements)) return value;
     }
@@ -199,8 +199,9 @@ class ValueReader {
   template <class T>
   bool read_onto(std::optional<T>& place) {
     std::optional<T> value = read<T>();
-    if (value) place.emplace(*std::move(value));
-    return value.has_value();
+    if (!value) return false;
+    place.emplace(*std::move(value));
+    return true;
   }
 
   template <class Tuple, class Omitted, std::size_t... I>
@@ -291,8 +292,9 @@ class ValueReader {
       if (read_in_place(member)) return true;
     }
     std::optional<T> value = read<T>();
-    if (value) member = *std::move(value);
-    return value.has_value();
+    if (!value) return false;
+    member = *std::move(value);
+    return true;
   }
 
   TermReader in_;

@@ -608,6 +608,8 @@ void Instances::release_stored(ProcessContext& context, const Ticket& ticket, Re
   local_.starts().restore(context, ticket.id, Role::candidate,
                           [=, this](ProcessContext& own, const Result<std::optional<Term>>& state) {
                             if (!state) return fail(own, ticket, state.error());
+                            if (Candidate* const held = candidate(ticket))
+                              held->found_no_state = !state->has_value();
                             release(own, ticket, {*state, kind}, then);
                           });
 }
@@ -734,6 +736,9 @@ void Instances::adopted(ProcessContext& context, const Ticket& ticket) {
     sup_.local->moved_away(ticket.id, context.time().now);
   if (sup_.local->find(ticket.id) || sup_.local->stopping())
     return fail(context, ticket, "another instance has been started here");
+  // This is checked last, since the handoffs of other servers show meanwhile what the class lacks.
+  if (next.is_from_beam && next.found_no_state && !local_.fallback_starts().creators().empty())
+    return fail(context, ticket, "it has no saved state, and the class cannot hold the others'");
   forget_candidate(ticket.id);
   sup_.local->adopt(next.spec, next.pid, next.place);
   sup_.local->set_history(ticket.id, next.history_since);

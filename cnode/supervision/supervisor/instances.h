@@ -81,6 +81,7 @@ class Instances {
     Term holder;        // as in the offer
     bool is_from_beam;
     bool has_suspended_setup = false;
+    bool found_no_state = false;  // in the store
     Term pid = {};
     std::uint64_t place = 0;  // in the table, from its commit on
     Term lineage = {}, claim = {};

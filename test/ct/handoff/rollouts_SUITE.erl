@@ -21,8 +21,9 @@ all() ->
      a_call_that_a_linked_handoff_interrupts_runs_once,
      migrate_reaches_the_new_instance_by_name, a_taken_name_has_its_remedy_logged,
      a_node_without_the_code_is_not_ready, a_beam_serves_what_a_class_cannot,
-     a_rollback_keeps_a_field_and_a_key, a_large_state_moves,
-     a_large_state_with_a_name_survives_a_failed_handoff, a_saved_regex_is_compiled_again].
+     an_unfit_class_takes_no_unsaved_server, a_rollback_keeps_a_field_and_a_key,
+     a_large_state_moves, a_large_state_with_a_name_survives_a_failed_handoff,
+     a_saved_regex_is_compiled_again].
 
 init_per_suite(Config) ->
     [{workers, cpp_workers:compile("test/ct/workers/rollout_worker.cpp", [])} | Config].
@@ -242,6 +243,28 @@ a_beam_serves_what_a_class_cannot(Config) ->
         [?assertEqual({Sup, [2], [[]]}, {Sup, call_all(Sup, New, add), call_all(Sup, New, tags)})
          || Sup <- Sups]
     end).
+
+%% Such a server has no record to refuse, so its handoff gave it the initial state of the class.
+an_unfit_class_takes_no_unsaved_server(Config) ->
+    A = beam("a", []),
+    {Saved, Unsaved} = {lists:seq(1, 20), lists:seq(21, 40)},
+    in(A, fun() -> dropin_kit:define(narrow, ?SERVER) end),
+    server_kit:supervise(A, [{name, narrow}, {on_demand, narrow}]),
+    [1] = in(A, fun() -> call_all(narrow, Saved, add) end),
+    #{node := Cpp} = CNode = server_kit:c_node("x", ["a"], [narrow], [], Config),
+    Logs = fun(Pattern) -> voters_kit:has(dropin_kit:lines(A), Pattern) end,
+    eventually(fun() -> Logs("move to .x@.*bad_state") end, true, ?MS),
+
+    in(A, fun() -> ok = dropin_kit:ask(Cpp, drain, []) end),
+    server_kit:await_owners(A, narrow, ["a"]),
+    [[]] = in(A, fun() -> call_all(narrow, Unsaved, tags) end),
+    in(A, fun() -> ok = dropin_kit:ask(Cpp, undrain, []) end),
+    eventually(fun() -> Logs("move to .x@.*no saved state") end, true, ?MS),
+
+    ?assertEqual([1], in(A, fun() -> call_all(narrow, Unsaved, add) end)),
+    ring_cluster:signal(CNode, "TERM"),
+    ?assertEqual(0, ring_cluster:await_exit(CNode, ?MS)),
+    ?assertEqual([[]], in(A, fun() -> call_all(narrow, Unsaved, tags) end)).
 
 %% A later release has saved the field `tags', and has a handler of that name.
 a_rollback_keeps_a_field_and_a_key(Config) ->

@@ -40,6 +40,22 @@ defmodule Chaos.CheckerTest do
     end
   end
 
+  test "rule 2: a handoff that was made to fail may be repeated in the next round" do
+    judge = fn event, member ->
+      earlier = %{round(:quorum, [{event, [:b]}, {:join, [:b]}]) | began: 10, ended: 90}
+      starts = [record(:init, 50, {:b, 50}), record(:init, 150, {member, 150})]
+
+      violated(:quorum, :server_none, [drain: [:a]], [
+        %{type: :round, at: 90, round: earlier},
+        starts
+      ])
+    end
+
+    assert judge.(:fail_init, :b) == []
+    assert judge.(:fail_init, :a) == [2]
+    assert judge.(:crash, :b) == [2]
+  end
+
   test "rule 3: a fenced instance may serve stale reads but never wins" do
     stale = [start(@new, []), write(150, @new, [1]), read(210, @old, [])]
     assert violated(:quorum, :server_both, [pause: [:c]], [stale, read(400, @new, [1])]) == []

@@ -22,12 +22,24 @@ defmodule Chaos.Check.Holder do
     for round <- history.rounds,
         holder = round.holders[history.child.id],
         not may_replace?(history, round, holder.member),
-        start = Enum.find(own(history, :init), &Round.overlaps?(round, &1.at, &1.at)) do
+        start = Enum.find(own(history, :init), &Round.overlaps?(round, &1.at, &1.at)),
+        not retries_handoff?(history, start, holder.member) do
       rule = if Round.has?(round, [:pause, :pause_all]), do: 9, else: 2
 
       violation(rule, "A new instance started although the holder was neither down nor leaving.", [
         start
       ])
+    end
+  end
+
+  # After failed handoffs `find` names the holder, so a round can end before their next attempt.
+  defp retries_handoff?(history, %{instance: {member, _}} = start, holder) do
+    case history |> own(:init) |> Enum.take_while(&(&1 != start)) |> List.last() do
+      %{instance: {^member, _}, at: at} when member != holder ->
+        Enum.any?(rounds(history, at, at), &Round.has?(&1, [:fail_init, :fail_migrate]))
+
+      _another_start ->
+        false
     end
   end
 

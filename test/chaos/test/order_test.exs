@@ -33,6 +33,20 @@ defmodule Chaos.OrderTest do
     assert judge.(Map.put(first, :failure, :timeout)) == []
   end
 
+  test "until an upgrade has ended, only casts that do not wait keep their order" do
+    upgrade = %{type: :plan, at: -1, plan: %{plan(:quorum, :server_none) | test: :upgrade}}
+
+    judge = fn name, event ->
+      casts = for value <- [1, 2], do: Map.put(operation(110 + value, name, :ok, value), :caller, 1)
+      runs = [record(:apply, 160, @first, value: 2), record(:apply, 161, @first, value: 1)]
+      violated(:quorum, :server_none, [{event, [:a]}], [upgrade, casts, runs])
+    end
+
+    assert judge.(:cast, :upgrade) == []
+    assert judge.(:async_cast, :upgrade) == [:order]
+    assert judge.(:cast, :crash) == [:order]
+  end
+
   test "the casts of different callers have no order" do
     assert judge_casts([pause: [:a]], [{2, @first}, {1, @first}], [:one, :other]) == []
   end

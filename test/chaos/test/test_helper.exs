@@ -9,11 +9,8 @@ defmodule Chaos.Fixture do
 
   @doc "Returns the rules that the records violate."
   def violated(policy, kind, events, records) do
-    children = [%{Child.kind(kind) | id: :child}]
-    plan = %{test: :chaos, policy: policy, children: children}
-
     frame = [
-      %{type: :plan, at: 0, plan: plan},
+      %{type: :plan, at: 0, plan: plan(policy, kind)},
       %{type: :round, at: 300, round: round(policy, events)},
       %{type: :finished, at: 1000}
     ]
@@ -37,6 +34,9 @@ defmodule Chaos.Fixture do
     |> History.new()
     |> Checker.check()
   end
+
+  def plan(policy, kind),
+    do: %{test: :chaos, policy: policy, children: [%{Child.kind(kind) | id: :child}]}
 
   def round(policy, events, members \\ [:a, :b, :c]) do
     %Round{

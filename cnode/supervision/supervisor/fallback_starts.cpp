@@ -64,6 +64,7 @@ void FallbackStarts::ask_about(ProcessContext& context, const ChildSpec& spec) {
 }
 
 void FallbackStarts::ask_again(ProcessContext& context) {
+  example_.reopen();
   for (auto& [module, answers] : modules_) {
     std::erase_if(answers, [this](const auto& each) { return !peers_.ring.is_up(each.first); });
     ask_all(context, module);
@@ -169,22 +170,39 @@ std::vector<Term> FallbackStarts::beams() const {
   return may_decline() ? fallbacks() : std::vector<Term>();
 }
 
-void FallbackStarts::mark_takeover(ProcessContext& context, const Term& record,
-                                   const Record& then) {
-  const auto parsed = sup_.flags.on_demand ? ServerRecord::from(record) : std::nullopt;
-  if (!parsed || beams().empty()) return then(context, record);
+void FallbackStarts::ask_whether_takeover(ProcessContext& context,
+                                          const std::function<void(ProcessContext&, bool)>& then) {
+  if (!sup_.flags.on_demand || !has_beams()) return then(context, false);
 
   const ChildSpec spec = sup_.flags.on_demand->spec_for(Term());
-  if (!fallbacks_where(spec, HasModule::yes).empty()) return then(context, parsed->as_takeover());
+  if (!fallbacks_where(spec, HasModule::yes).empty()) return then(context, true);
   const std::vector<Term> unasked = fallbacks_where(spec, HasModule::unknown);
-  if (unasked.empty()) return then(context, record);
+  if (unasked.empty()) return then(context, false);
 
   ask(context, sup_.flags.on_demand->module, unasked.front(), kModuleAnswer,
       [=, this](ProcessContext& own, const CallResult& answer) {
         // A takeover refuses more, so it is the safe guess.
-        if (answer.ok) mark_takeover(own, record, then);
-        else then(own, parsed->as_takeover());
+        if (answer.ok) ask_whether_takeover(own, then);
+        else then(own, true);
       });
+}
+
+void FallbackStarts::mark_takeover(ProcessContext& context, const Term& record,
+                                   const Record& then) {
+  const auto parsed = ServerRecord::from(record);
+  if (!parsed) return then(context, record);
+  ask_whether_takeover(context, [=](ProcessContext& own, bool is_takeover) {
+    then(own, is_takeover ? parsed->as_takeover() : record);
+  });
+}
+
+void FallbackStarts::find_example(ProcessContext& context, const Record& then) {
+  if (!wants_example()) return then(context, Term());
+  ask_whether_takeover(context, [=, this](ProcessContext& own, bool is_takeover) {
+    if (is_takeover) return example_.find(own, sup_.name, then);
+    example_.close();
+    then(own, Term());
+  });
 }
 
 void FallbackStarts::note_refusal(const Term& id, const Term& reason, Instant now) {
@@ -194,7 +212,7 @@ void FallbackStarts::note_refusal(const Term& id, const Term& reason, Instant no
 }
 
 std::vector<Term> FallbackStarts::creators() const {
-  if (unfit_.is_nil() || !sup_.flags.on_demand || beams().empty()) return {};
+  if (unfit_.is_nil() || !sup_.flags.on_demand || !has_beams()) return {};
   return fallbacks_where(sup_.flags.on_demand->spec_for(Term()), HasModule::yes);
 }
 

@@ -19,6 +19,7 @@
 #include "placement/membership/view_driver.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
+#include "supervision/supervisor/example_state.h"
 #include "supervision/supervisor/sup_request.h"
 
 namespace supervisorring {
@@ -51,6 +52,10 @@ class FallbackStarts {
   // `then` gets the stored record, which is marked if it is a takeover (worker/server/takeover.h).
   using Record = std::function<void(ProcessContext&, const Term&)>;
   void mark_takeover(ProcessContext&, const Term& record, const Record& then);
+  // `then` gets the record against which the class of a server without one is checked, or [].
+  void find_example(ProcessContext&, const Record& then);
+  bool wants_example() const { return sup_.flags.on_demand && example_.is_open() && has_beams(); }
+  void note_fitting_example() { example_.close(); }
   // A server has not started here for that reason.
   void note_refusal(const Term& id, const Term& reason, Instant now);
   // Returns the BEAMs that have to create the new servers, since the class has proved unfit.
@@ -72,6 +77,8 @@ class FallbackStarts {
   enum class HasModule : std::uint8_t { no, unknown, yes };
 
   bool may_decline() const { return sup_.manager && sup_.manager->fallbacks().may_decline(); }
+  bool has_beams() const { return !beams().empty(); }
+  void ask_whether_takeover(ProcessContext&, const std::function<void(ProcessContext&, bool)>&);
   bool pass_on(ProcessContext&, const ChildSpec&, const Term& request, CallContinuation then);
   bool pass_on_with_share(ProcessContext&, const ChildSpec&, const Term& spec,
                           CallContinuation then);
@@ -88,6 +95,7 @@ class FallbackStarts {
   std::unordered_map<Term, std::map<Term, HasModule, Precedes>> modules_;  // by module, by node
   Term unfit_;  // the reason for which the class cannot stand for the module, or []
   std::optional<SentBack> sent_back_;
+  ExampleState example_;
 };
 
 }  // namespace supervisorring

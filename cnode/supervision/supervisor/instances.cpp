@@ -605,13 +605,12 @@ void Instances::preview(ProcessContext& context, const Candidate& fresh, const P
 
 void Instances::release_stored(ProcessContext& context, const Ticket& ticket, ReleaseKind kind,
                                const ProcessWork& then) {
-  local_.starts().restore(context, ticket.id, Role::candidate,
-                          [=, this](ProcessContext& own, const Result<std::optional<Term>>& state) {
-                            if (!state) return fail(own, ticket, state.error());
-                            if (Candidate* const held = candidate(ticket))
-                              held->found_no_state = !state->has_value();
-                            release(own, ticket, {*state, kind}, then);
-                          });
+  const auto restored = [=, this](ProcessContext& own, const Result<child_event::Release>& found) {
+    if (!found) return fail(own, ticket, found.error());
+    if (Candidate* const held = candidate(ticket)) held->found_no_state = !found->state;
+    release(own, ticket, {.state = found->state, .kind = kind, .example = found->example}, then);
+  };
+  local_.starts().restore(context, ticket.id, Role::candidate, restored);
 }
 
 void Instances::release(ProcessContext& context, const Ticket& ticket, child_event::Release how,

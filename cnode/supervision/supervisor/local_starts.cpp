@@ -107,9 +107,10 @@ void LocalStarts::start_native(ProcessContext& context, const SupStart& start, W
   // is started again by restart_child. A start_child may also overtake a failover.
   const bool exists =
       parts_.views.view() && sup_.manager && sup_.manager->names().spec_of(child.id);
+  const bool may_have_run =
+      !local_.calls().is<asked_by::Process>(start.call) || start.replaces.is_pid() || exists;
   const bool restores =
-      (!local_.calls().is<asked_by::Process>(start.call) || start.replaces.is_pid() || exists) &&
-      parts_.store.may_have(child);
+      (may_have_run && parts_.store.may_have(child)) || local_.fallback_starts().wants_example();
 
   NativeStart native{std::move(worker), context.self()};
   native.child = {child.supervisor, child.id};
@@ -185,19 +186,19 @@ void LocalStarts::start_answered(ProcessContext& context, StartToken token,
 }
 
 void LocalStarts::restore(ProcessContext& context, const Term& id, Role role, Restored then) {
-  if (!parts_.store.may_have({sup_.name, id})) return then(context, std::optional<Term>());
+  if (!parts_.store.may_have({sup_.name, id})) return restore_nothing(context, then);
   const Store::Answer restored = [this, self = context.self(), then = std::move(then)](
                                      ProcessContext& in, const StoreResult& result) {
     in.run_in(self, [this, then, result](ProcessContext& own) {
       if (!result)
         return then(own, Error{result.reason().as_text().value_or(to_text(result.reason(), 200))});
-      if (!result.value().is_tuple(2)) return then(own, std::optional<Term>());
+      if (!result.value().is_tuple(2)) return restore_nothing(own, then);
       const Result<Term> state = decode_state(result.value()[0].bytes());
       if (!state) return then(own, Error{state.error()});
       const auto record = ServerRecord::from(*state);
       local_.fallback_starts().mark_takeover(
           own, record ? record->term(result.value()[1]) : *state,
-          [then](ProcessContext& last, const Term& found) { then(last, std::optional(found)); });
+          [then](ProcessContext& last, const Term& found) { then(last, Release{found}); });
     });
   };
   const ChildKey child{sup_.name, id};
@@ -207,6 +208,12 @@ void LocalStarts::restore(ProcessContext& context, const Term& id, Role role, Re
                         store.restore(in, child, role, Term(), restored);
                       else restored(in, found);
                     });
+}
+
+void LocalStarts::restore_nothing(ProcessContext& context, const Restored& then) {
+  local_.fallback_starts().find_example(context, [then](ProcessContext& own, const Term& example) {
+    then(own, Release{.example = example});
+  });
 }
 
 void LocalStarts::load(ProcessContext& context, StartToken token, const Term& id, const Term& pid) {
@@ -227,11 +234,16 @@ void LocalStarts::load(ProcessContext& context, StartToken token, const Term& id
     local_.perform(own);
   };
 
-  restore(context, id, Role::holder,
-          [=, this](ProcessContext& own, const Result<std::optional<Term>>& state) {
-            if (state) load_native(own, parts_.native, pid, {*state}, kForever, loaded);
-            else give_up(own, binary(state.error()));
-          });
+  restore(context, id, Role::holder, [=, this](ProcessContext& own, const Result<Release>& found) {
+    if (!found) return give_up(own, binary(found.error()));
+
+    const bool is_check = !found->example.is_nil();
+    load_native(own, parts_.native, pid, *found, kForever,
+                [=, this](ProcessContext& in, const CallResult& result) {
+                  if (is_check && result.ok) local_.fallback_starts().note_fitting_example();
+                  loaded(in, result);
+                });
+  });
 }
 
 // ---- the end of a start ----------------------------------------------------------------------

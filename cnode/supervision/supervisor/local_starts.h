@@ -35,7 +35,8 @@ class LocalStarts {
   void start_answered(ProcessContext&, StartToken, const NativeStartResult&);
 
   // `then` gets what a C++ instance is to begin with.
-  using Restored = std::function<void(ProcessContext&, Result<std::optional<Term>>)>;
+  using Release = child_event::Release;
+  using Restored = std::function<void(ProcessContext&, Result<Release>)>;
   void restore(ProcessContext&, const Term& id, Role, Restored then);
 
  private:
@@ -61,6 +62,7 @@ class LocalStarts {
   void refuse(ProcessContext&, const SupStart&, const std::string& why);
   void start_native(ProcessContext&, const SupStart&, Worker);
   bool is_first_start(const SupStart&) const;
+  void restore_nothing(ProcessContext&, const Restored& then);
   void load(ProcessContext&, StartToken, const Term& id, const Term& pid);
   void succeed(ProcessContext&, StartToken, const Term& pid);
   void fail(ProcessContext&, StartToken, const Term& reason);

@@ -73,6 +73,7 @@ struct Release {
   std::optional<Term> state = {};
   Kind kind = Kind::final;
   StatePieces pieces = {};  // in place of the state
+  Term example = {};        // the record of another server, which the class must be able to hold
 };
 // Offers the state of a duplicate that ends. The answer is StateTaken.
 struct Conflict {

@@ -343,8 +343,8 @@ void ChildStrand::handle_release(const event::Release& release) {
   // While it is held, a crash ends the start, and does not make yet another object.
   const State before = std::exchange(state_, State::held);
   guarded("load_state", [&] {
-    const event::Release whole{release.pieces ? release.pieces.take_state() : release.state,
-                               release.kind};
+    const auto state = release.pieces ? release.pieces.take_state() : release.state;
+    const event::Release whole{.state = state, .kind = release.kind, .example = release.example};
     state_ = work().start.release(*this, whole, before);
   });
 }

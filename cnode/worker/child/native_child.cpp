@@ -378,7 +378,7 @@ void NativeChild::handle_control_piece(ProcessContext& context, const Term& from
 void NativeChild::handle_control_release(const Term& from, const Term& request) {
   using Kind = event::Release::Kind;
   rare().asker = from;
-  event::Release release{.kind = static_cast<Kind>(request[3].to_int64())};
+  event::Release release{.kind = static_cast<Kind>(request[3].to_int64()), .example = request[4]};
   if (request[2].is_tuple(1)) release.state = request[2][0];
   if (request[2].is_atom(kInPieces)) release.pieces = std::exchange(rare_->pieces, {});
 

@@ -198,14 +198,16 @@ void when_released(ProcessContext& context, NativeRuntime& runtime, const Term& 
 void load_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
                  child_event::Release how, Duration timeout, CallContinuation then) {
   const Term state = how.state ? tuple(*std::move(how.state)) : Term();
-  context.call(pid, control(runtime, "release", state, integer(static_cast<int>(how.kind))),
-               {timeout}, std::move(then));
+  const Term kind = integer(static_cast<int>(how.kind));
+  context.call(pid, control(runtime, "release", state, kind, how.example), {timeout},
+               std::move(then));
 }
 
 void load_pieces(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Duration timeout,
                  CallContinuation then) {
   const Term kind = integer(static_cast<int>(child_event::Release::Kind::final));
-  context.call(pid, control(runtime, "release", atom(kInPieces), kind), {timeout}, std::move(then));
+  context.call(pid, control(runtime, "release", atom(kInPieces), kind, Term()), {timeout},
+               std::move(then));
 }
 
 void await_load(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Duration timeout,

@@ -7,6 +7,7 @@
 #include "supervisorring/stored_form.h"
 #include "worker/child/child_strand.h"
 #include "worker/child/user_code.h"
+#include "worker/server/server_layer.h"
 
 namespace supervisorring {
 namespace {
@@ -73,6 +74,10 @@ StrandState StrandStart::release(ChildStrand& strand, const child_event::Release
 
 StrandState StrandStart::load(ChildStrand& strand, const child_event::Release& release) {
   using Kind = child_event::Release::Kind;
+  if (const auto example = ServerRecord::from(release.example);
+      example && ServerLayer::check_example(*strand.object(), *example) == ServerLayer::Used::yes)
+    start_again(strand);
+
   const bool activates = strand.is_server() && dynamic_cast<Activated*>(strand.object()) != nullptr;
   if (release.kind != Kind::final && (strand.is_suspended() || activates))
     early_ = std::make_unique<Early>(Early{{}, release.kind == Kind::preview});

@@ -72,6 +72,10 @@ bool is_same_state(const TermOrSnapshot& a, const TermOrSnapshot& b) {
   return first.version == second.version && first.bytes == second.bytes;
 }
 
+[[noreturn]] void refuse_state(std::string_view text) {
+  throw GenServer::Exit{tuple(atom("bad_state"), binary(text))};
+}
+
 [[noreturn]] void refuse_format() {
   throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
 }
@@ -91,12 +95,6 @@ void refuse_if_too_deep(const Term& saved) {
 void warn_of_pids(ChildStrand& strand, const Term& state, BytesView encoded) {
   if (const auto hint = server::transient_state_hint(strand.worker().module, state, encoded))
     strand.log(LogLevel::warning, *hint);
-}
-
-// A module whose servers have only rows or timers saves such a state.
-bool is_empty_state(const Term& state) {
-  return state.is_atom("nil") || state.is_atom("undefined") || state.is_nil() ||
-         ((state.is_map() || state.is_tuple()) && state.size() == 0);
 }
 
 // An Actor without a state gives none until it has been given one.
@@ -166,15 +164,34 @@ void ServerLayer::load(GenServer& worker, const ServerRecord& record) {
   const bool has_version = initial && version_in(*initial) != nullptr && state.is_map();
   if (!has_version && version != integer(1))
     throw GenServer::Exit{tuple(atom("bad_state"), tuple(atom("version"), version))};
-  if (version_in(state) != nullptr)
-    throw GenServer::Exit{tuple(atom("bad_state"), binary("__version__: the key is reserved"))};
+  if (version_in(state) != nullptr) refuse_state("__version__: the key is reserved");
 
   unclaimed_ = state;
   take_rows(record.term());
   takes_over_ = takes_over_ || record.is_takeover();
   worker.load_state(has_version ? with_version(state, version) : state);
-  if (record.is_takeover() && !is_empty_state(state) && saves_nothing(worker, initial.has_value()))
-    throw GenServer::Exit{tuple(atom("bad_state"), binary(takeover::kSavesNothing))};
+  if (record.is_takeover() && !takeover::is_empty_state(state) &&
+      saves_nothing(worker, initial.has_value()))
+    refuse_state(takeover::kSavesNothing);
+}
+
+ServerLayer::Used ServerLayer::check_example(GenServer& worker, const ServerRecord& example) {
+  const Term& state = example.state();
+  const std::optional<Term> initial = worker.save_state();
+  if (!initial) {
+    worker.load_state(state);
+    if (saves_nothing(worker, false)) refuse_state(takeover::kSavesNothing);
+    return Used::yes;
+  }
+
+  // Only a state with a version has a fixed set of keys.
+  const Term* const version = version_in(*initial);
+  if (version == nullptr || *version != example.version() || !state.is_map()) return Used::no;
+  for (const auto& [key, value] : state.pairs())
+    if (!key.is_atom("__struct__") && initial->find(key) == nullptr)
+      refuse_state(key.as_text().value_or(to_text(key)) + ": " +
+                   std::string(takeover::kLacksField));
+  return Used::no;
 }
 
 void ServerLayer::take_rows(const Term& record) {

@@ -63,6 +63,10 @@ class ServerLayer {
   void finish_setup(GenServer&);
   // Takes all but the state of a record, and reports its requests.
   void take_rows(const Term& record);
+  // Throws Exit if the class of a new object would refuse that record for a fault of its own. It
+  // returns whether it had to give the record to the object, which must then serve nobody.
+  enum class Used : bool { no, yes };
+  static Used check_example(GenServer&, const ServerRecord&);
   // The worker has got the state of a module (takeover.h).
   bool takes_over() const { return takes_over_; }
   bool has_stepped() const { return has_stepped_; }

@@ -15,6 +15,12 @@ namespace supervisorring::takeover {
 inline constexpr std::string_view kLacksField = "it would be dropped, since the C++ type lacks it";
 inline constexpr std::string_view kSavesNothing = "the C++ class saves no state";
 
+// A module whose servers have only rows or timers saves such a state.
+inline bool is_empty_state(const Term& state) {
+  return state.is_atom("nil") || state.is_atom("undefined") || state.is_nil() ||
+         ((state.is_map() || state.is_tuple()) && state.size() == 0);
+}
+
 // Tells whether the class would also give a new server a state that the module cannot use.
 inline bool is_unfit_class(const Term& reason) {
   if (!reason.is_tagged("bad_state", 2) || !reason[1].is_binary()) return false;

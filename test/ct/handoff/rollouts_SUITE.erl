@@ -21,7 +21,8 @@ all() ->
      a_call_that_a_linked_handoff_interrupts_runs_once,
      migrate_reaches_the_new_instance_by_name, a_taken_name_has_its_remedy_logged,
      a_node_without_the_code_is_not_ready, a_beam_serves_what_a_class_cannot,
-     an_unfit_class_takes_no_unsaved_server, a_rollback_keeps_a_field_and_a_key,
+     a_class_is_checked_before_its_first_server, an_unfit_class_takes_no_unsaved_server,
+     a_rollback_keeps_a_field_and_a_key,
      a_large_state_moves, a_large_state_with_a_name_survives_a_failed_handoff,
      a_saved_regex_is_compiled_again].
 
@@ -244,27 +245,58 @@ a_beam_serves_what_a_class_cannot(Config) ->
          || Sup <- Sups]
     end).
 
+%% No saved state has reached the class when the first new id is called.
+a_class_is_checked_before_its_first_server(Config) ->
+    A = beam("a", []),
+    {Unfit, Fit} = {[narrow, forgetful, unsaving], [sound, lazy]},
+    {Sups, New} = {Unfit ++ Fit, lists:seq(1, 20)},
+    in(A, fun() -> [dropin_kit:define(Sup, ?SERVER) || Sup <- Sups] end),
+    [server_kit:supervise(A, [{name, Sup}, {on_demand, Sup}]) || Sup <- Sups],
+    in(A, fun() ->
+        [{[1], ok} = {call_all(Sup, [old], add), supervisorring:terminate_child(Sup, old)}
+         || Sup <- Sups]
+    end),
+
+    #{node := Cpp} = CNode = server_kit:c_node("x", ["a"], Sups, [], Config),
+    [server_kit:await_owners(A, Sup, ["a", "x"]) || Sup <- Sups],
+    in(A, fun() ->
+        [?assertEqual({Sup, [1]}, {Sup, call_all(Sup, New, add)}) || Sup <- Sups],
+        #{health := #{problems := Problems}} = dropin_kit:ask(Cpp, status, []),
+        ?assertEqual(3, length([Sent || #{cause := children_sent_back} = Sent <- Problems])),
+        [?assertEqual(supervisorring:find(Sup, Id), node(supervisorring:whereis(Sup, Id)))
+         || Sup <- Fit, Id <- New]
+    end),
+
+    ring_cluster:signal(CNode, "TERM"),
+    ?assertEqual(0, ring_cluster:await_exit(CNode, ?MS)),
+    in(A, fun() ->
+        [?assertEqual({Sup, [2], [[]]}, {Sup, call_all(Sup, New, add), call_all(Sup, New, tags)})
+         || Sup <- Sups]
+    end).
+
 %% Such a server has no record to refuse, so its handoff gave it the initial state of the class.
+%% Only a load shows that a nested field is missing.
 an_unfit_class_takes_no_unsaved_server(Config) ->
     A = beam("a", []),
     {Saved, Unsaved} = {lists:seq(1, 20), lists:seq(21, 40)},
-    in(A, fun() -> dropin_kit:define(narrow, ?SERVER) end),
-    server_kit:supervise(A, [{name, narrow}, {on_demand, narrow}]),
-    [1] = in(A, fun() -> call_all(narrow, Saved, add) end),
-    #{node := Cpp} = CNode = server_kit:c_node("x", ["a"], [narrow], [], Config),
+    Source = lists:flatten(string:replace(?SERVER, "[]", "#{kept => 1, lacked => 2}")),
+    in(A, fun() -> dropin_kit:define(shallow, Source) end),
+    server_kit:supervise(A, [{name, shallow}, {on_demand, shallow}]),
+    [1] = in(A, fun() -> call_all(shallow, Saved, add) end),
+    #{node := Cpp} = CNode = server_kit:c_node("x", ["a"], [shallow], [], Config),
     Logs = fun(Pattern) -> voters_kit:has(dropin_kit:lines(A), Pattern) end,
     eventually(fun() -> Logs("move to .x@.*bad_state") end, true, ?MS),
 
     in(A, fun() -> ok = dropin_kit:ask(Cpp, drain, []) end),
-    server_kit:await_owners(A, narrow, ["a"]),
-    [[]] = in(A, fun() -> call_all(narrow, Unsaved, tags) end),
+    server_kit:await_owners(A, shallow, ["a"]),
+    [Tags] = in(A, fun() -> call_all(shallow, Unsaved, tags) end),
     in(A, fun() -> ok = dropin_kit:ask(Cpp, undrain, []) end),
     eventually(fun() -> Logs("move to .x@.*no saved state") end, true, ?MS),
 
-    ?assertEqual([1], in(A, fun() -> call_all(narrow, Unsaved, add) end)),
+    ?assertEqual([1], in(A, fun() -> call_all(shallow, Unsaved, add) end)),
     ring_cluster:signal(CNode, "TERM"),
     ?assertEqual(0, ring_cluster:await_exit(CNode, ?MS)),
-    ?assertEqual([[]], in(A, fun() -> call_all(narrow, Unsaved, tags) end)).
+    ?assertEqual([Tags], in(A, fun() -> call_all(shallow, Unsaved, tags) end)).
 
 %% A later release has saved the field `tags', and has a handler of that name.
 a_rollback_keeps_a_field_and_a_key(Config) ->

@@ -1,8 +1,9 @@
-// The classes of rollouts_SUITE. Each of the servers falls short of its module in one way.
+// The classes of rollouts_SUITE. Most of the servers fall short of their module in one way.
 #include <supervisorring/actor.h>
 
 #include <stdexcept>
 #include <string>
+#include <vector>
 
 using namespace supervisorring;
 
@@ -27,6 +28,51 @@ struct Broken : Actor<Broken, Count> {
   void setup() { throw std::runtime_error("the model is missing"); }
 };
 SR_HANDLERS(Broken);
+
+class Unsaving : public GenServer {
+ public:
+  CallReaction handle_call(const Term&, const From&) override { return reply(integer(++value)); }
+
+ protected:
+  std::int64_t value = 0;
+};
+
+// It has no state before its first request.
+class Lazy : public Unsaving {
+ public:
+  std::optional<Term> save_state() override {
+    if (value == 0) return std::nullopt;
+    return Term::map({{atom("value"), integer(value)}, {atom("tags"), Term()}});
+  }
+  void load_state(const Term& state) override { value = state.find("value")->to_int64(); }
+};
+
+struct Tagged {
+  std::int64_t value = 0;
+  std::vector<Term> tags;
+};
+SR_STATE(Tagged, 1, value, tags);
+
+struct Sound : Actor<Sound, Tagged> {
+  std::int64_t add() { return ++state.value; }
+};
+SR_HANDLERS(Sound, add);
+
+struct FewerTags {
+  std::int64_t kept = 1;
+};
+SR_MAP(FewerTags, kept);
+
+struct Nested {
+  std::int64_t value = 0;
+  FewerTags tags;
+};
+SR_STATE(Nested, 1, value, tags);
+
+struct Shallow : Actor<Shallow, Nested> {
+  std::int64_t add() { return ++state.value; }
+};
+SR_HANDLERS(Shallow, add);
 
 struct Index : Actor<Index, std::string> {
   void fill(std::size_t bytes) { state.assign(bytes, 'x'); }
@@ -60,6 +106,10 @@ SUPERVISORRING_WORKERS(registry) {
   registry.add<Narrow>("rolled_back");
   registry.add<Forgetful>("forgetful");
   registry.add<Broken>("broken");
+  registry.add<Unsaving>("unsaving");
+  registry.add<Lazy>("lazy");
+  registry.add<Sound>("sound");
+  registry.add<Shallow>("shallow");
   registry.add<Index>("index");
   registry.add<Game>("cpp_game");
 }

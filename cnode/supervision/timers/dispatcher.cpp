@@ -318,7 +318,11 @@ void Dispatcher::wake_at(ProcessContext& context, Duration delay) {
 // ---- wakeups ---------------------------------------------------------------------------------
 
 void Dispatcher::begin_wakeup(ProcessContext& context, const Term& server, WallMs confirmed) {
-  if (access_.supervisor(key_of_server(server).supervisor) == nullptr) return;
+  const Term supervisor = key_of_server(server).supervisor;
+  if (access_.supervisor(supervisor) == nullptr) return;
+  // Otherwise the next tick would take the first placement for a change, and end this wakeup.
+  if (!placements_.contains(supervisor)) follow_placements(context);
+
   const auto wakeup = std::make_shared<Wakeup>(
       Wakeup{server, context.time().now + kActivationCountsFor, confirmed});
   wakeups_[server] = wakeup;

@@ -34,7 +34,7 @@ void ChildStub::handle_event(ProcessContext& context, const Term& event) {
   if (event.is_tagged("store", 3)) return ask_store(context, event[1], event[2]);
   if (event.is_tagged("supervisor", 2)) return context.send(child_.supervisor, event[1]);
   if (event.is_tagged("started", 2))
-    return answer_start(context, start_result_in(event[1], context.self()));
+    return init_done(context, start_result_in(event[1], context.self()));
 
   if (event.is_atom("heavy")) {
     processes_.runtime().impl().heavy.insert(context.self());
@@ -49,6 +49,13 @@ void ChildStub::lose(ProcessContext& context, const Term& reason) {
   context.exit(reason);
 }
 
+// A child that has not started ends next. Its name is taken until then, so the answer waits: the
+// supervisor may try again at once.
+void ChildStub::init_done(ProcessContext& context, NativeStartResult result) {
+  if (std::holds_alternative<NativeStarted>(result)) answer_start(context, std::move(result));
+  else starting_->refusal = std::move(result);
+}
+
 void ChildStub::answer_start(ProcessContext& context, NativeStartResult result) {
   const auto starting = std::move(starting_);
   // The parent learns of a failed start from the answer, and must not get an exit signal too.
@@ -59,7 +66,7 @@ void ChildStub::answer_start(ProcessContext& context, NativeStartResult result) 
 
 void ChildStub::ended(ProcessContext& context, const Term& reason) {
   const Term& pid = context.self();
-  if (starting_) answer_start(context, NativeStartFailed{reason});
+  if (starting_) answer_start(context, starting_->refusal.value_or(NativeStartFailed{reason}));
   processes_.runtime().impl().heavy.erase(pid);
   if (code_ == Code::to_be_killed)
     processes_.send(port_, tuple(atom("proxy_exit"), pid, pid, atom("killed")));

@@ -44,8 +44,10 @@ class ChildStub final : public Process {
     NativeStart start;
     Term asker;
     NativeStartContinuation then;
+    std::optional<NativeStartResult> refusal{};  // init() has failed, or returned `ignore`
   };
 
+  void init_done(ProcessContext&, NativeStartResult);
   void answer_start(ProcessContext&, NativeStartResult);
   void ask_store(ProcessContext&, const Term& number, const Term& request);
 

@@ -20,6 +20,18 @@ class CheckpointedCounter : public GenServer {
   std::int64_t count_ = 0;
 };
 
+class RefusesRestarts : public GenServer {
+ public:
+  static inline int starts = 0;
+
+ private:
+  InitResult init(const Term&) override {
+    if (++starts == 1 || starts == 10) return ok();
+    return stop(atom("refused"));
+  }
+  CallReaction handle_call(const Term&, const From&) override { return stop(atom("boom")); }
+};
+
 struct SimulatedWorkerProcess {
   SimulatedWorkerProcess(const WorkerRegistry& classes, const Term& owner, Time now)
       : port(owner), node(config_for(owner), &pool), host(node, runtime, classes, owner) {
@@ -66,18 +78,17 @@ class WorkerProcessSimulation : public PortFixture, public testing::WithParamInt
 
   void SetUp() override {
     classes_.add<CheckpointedCounter>("counter");
+    classes_.add<RefusesRestarts>("refuses_restarts");
     registry = WorkerRegistry();
     has_worker_processes = true;
     start();
+  }
 
-    std::vector<Term> specs{T("{in_erlang, {m, start_link, []}, permanent, 2000, worker, [m]}")};
-    for (const char* const id : kChildren)
-      specs.push_back(
-          T("{'$1', {counter, start_link, []}, transient, 2000, worker, []}", atom(id)));
+  void supervise(const Term& flags, std::vector<Term> specs) {
     input(
-        "{supervisor, #{name => s, module => m, args => [], flags => {one_for_all, 0, 5}, "
-        "specs => '$1', global => '$2', local => '$3', manager => '$4', children => []}}",
-        Term::list(std::move(specs)), pid(10), pid(11), pid(12));
+        "{supervisor, #{name => s, module => m, args => [], flags => '$1', specs => '$2', "
+        "global => '$3', local => '$4', manager => '$5', children => []}}",
+        flags, Term::list(std::move(specs)), pid(10), pid(11), pid(12));
   }
 
   // One thing happens that is due, if the seed picks it.
@@ -123,6 +134,7 @@ class WorkerProcessSimulation : public PortFixture, public testing::WithParamInt
 
   std::map<Term, std::int64_t, Precedes> acknowledged_;  // the last reply, by id
   int starts_in_erlang_ = 0;
+  int starts_beside_a_proxy_ = 0;  // of the same id
 
  private:
   using Proxies = std::map<Term, Term, Precedes>;  // ids by pid
@@ -163,7 +175,9 @@ class WorkerProcessSimulation : public PortFixture, public testing::WithParamInt
     if (what == "stop_workers" && worker_) end_worker("has stopped");
     if (what == "relay" && worker_ && worker_->port == command[1])
       worker_->events.push_back(T("{relayed, last, '$1'}", command[2]));
-    if (what == "end_proxy") proxies_.erase(command[1]);
+    if (what == "end_proxy") ended_proxies_.insert(proxies_.extract(command[1]));
+    if (what == "monitor" && ended_proxies_.contains(command[2]))
+      events_.push_back(T("{down, '$1', '$2', noproc}", command[1], command[2]));
     if (what == "call") events_.push_back(T("{called, '$1', {error, noproc}}", command[1]));
     if (what == "erpc" && command[4].is_atom("may_have_class"))
       events_.push_back(
@@ -173,6 +187,8 @@ class WorkerProcessSimulation : public PortFixture, public testing::WithParamInt
       ++starts_in_erlang_;
       events_.push_back(T("{child_started, s, '$1', {ok, '$2'}}", command[2], pid(100)));
     } else if (what == "start_proxy") {
+      starts_beside_a_proxy_ +=
+          static_cast<int>(std::ranges::count(proxies_, command[3], &Proxies::value_type::second));
       proxies_.emplace(pid(++last_number_), command[3]);
       events_.push_back(T("{proxy_started, s, '$1', {ok, '$2'}}", command[2], pid(last_number_)));
     }
@@ -195,12 +211,17 @@ class WorkerProcessSimulation : public PortFixture, public testing::WithParamInt
   std::unique_ptr<SimulatedWorkerProcess> worker_;
   bool is_loading_ = true;
   std::deque<Term> events_, commands_;  // on their way to and from the port program
-  Proxies proxies_;
+  Proxies proxies_, ended_proxies_;
   std::map<Term, Term, Precedes> callees_;  // ids by the reference of the call
   std::uint32_t last_number_ = 1'000;
 };
 
 TEST_P(WorkerProcessSimulation, NoAcknowledgedUpdateIsLostAndNoSiblingRestarts) {
+  std::vector<Term> specs{T("{in_erlang, {m, start_link, []}, permanent, 2000, worker, [m]}")};
+  for (const char* const id : kChildren)
+    specs.push_back(T("{'$1', {counter, start_link, []}, transient, 2000, worker, []}", atom(id)));
+  supervise(T("{one_for_all, 0, 5}"), std::move(specs));
+
   settle();
   for (int i = 0; i < 10'000; ++i) {
     disturb();
@@ -214,6 +235,19 @@ TEST_P(WorkerProcessSimulation, NoAcknowledgedUpdateIsLostAndNoSiblingRestarts) 
   for (const char* const id : kChildren)
     EXPECT_GT(acknowledged_[atom(id)], before.contains(atom(id)) ? before.at(atom(id)) : 0) << id;
   EXPECT_EQ(starts_in_erlang_, 1);
+}
+
+TEST_P(WorkerProcessSimulation, AFailedStartIsRepeatedOnlyWhenItsNameIsFree) {
+  RefusesRestarts::starts = 0;
+  supervise(T("{one_for_one, 100, 5}"),
+            {T("{x, {gen_server, start_link, [{local, x}, refuses_restarts, [], []]}, permanent, "
+               "2000, worker, []}")});
+  settle();
+
+  call(atom("x"));
+  settle();
+  EXPECT_EQ(RefusesRestarts::starts, 10);
+  EXPECT_EQ(starts_beside_a_proxy_, 0);
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, WorkerProcessSimulation, testing::Range(1U, 41U));

@@ -86,7 +86,7 @@
          supervisorring:child_spec() | proxy()}
       | {discard, sup(), id(), token(), pid() | []} | {end_start, sup(), token()}
       | {exit_child, sup(), pid(), Reason :: term()} | {end_proxy, pid(), Reason :: term()}
-      | {child_done, sup(), pid() | token()}
+      | {warn_links, Child :: pid()} | {child_done, sup(), pid() | token()}
       | {handoff, sup(), id(), Ticket :: term(), verb()}
       | {state_dropped, sup(), id(), Cause :: binary()}
       | {child_failed, sup(), id(), Reason :: term(), NextAttempt :: timeout()}

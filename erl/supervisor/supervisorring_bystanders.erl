@@ -4,8 +4,9 @@
 %% marks the reason as {'$not_final', Cause, Reason}, and the port program keeps the child:
 %%
 %%   stop   the node stops, or a supervisor above the child's own
-%%   link   a process that it is linked to has been handed off, a supervisor above it restarts its
-%%          children, or another BEAM member stops
+%%   link   a child that it is linked to has been handed off, or has been ended by a group restart
+%%          or the end of its supervisor; a supervisor above it restarts its children; or another
+%%          BEAM member stops
 %%
 %% A C++ child has no keeper, so its member is warned instead. The links of a child on a C node are
 %% not followed.
@@ -21,10 +22,10 @@
 
 -type seen() :: #{pid() => []}.
 
-%% Tells the keepers of all children that the instance's exit may reach. It returns when they know.
--spec warn(Instance :: pid()) -> ok.
-warn(Instance) ->
-    _ = follow_links(links(Instance), #{Instance => []}),
+%% Tells the keepers of the children that the instances' exits may reach. It returns when they know.
+-spec warn(Instances :: [pid()]) -> ok.
+warn(Instances) ->
+    _ = follow_links(lists:flatmap(fun links/1, Instances), maps:from_keys(Instances, [])),
     ok.
 
 %% Another BEAM member calls this for the pids of this node.

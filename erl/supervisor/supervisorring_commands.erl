@@ -64,6 +64,10 @@ execute({end_start, Sup, Token}, _) ->
     [supervisorring_keeper:end_start(Child)
      || #child{token = Of, state = starting} = Child <- supervisorring_children:of_supervisor(Sup),
         Of =:= Token];
+execute({warn_links, Pid}, _) ->
+    %% Its keeper or proxy gets the order to end it next.
+    [Keeper ! {?ORDER, warn_links}
+     || #child{keeper = Keeper} <- [supervisorring_children:by_pid(Pid)], is_pid(Keeper)];
 execute({exit_child, Sup, Pid, Reason}, Generation) ->
     exit_child(Sup, Pid, Reason, Generation);
 execute({child_done, _Sup, PidOrToken}, _) ->

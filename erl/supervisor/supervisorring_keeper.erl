@@ -205,6 +205,9 @@ loop(Pid, Parent) ->
             linger(Parent);
         {?ORDER, {confirm_stop, Alias}} ->
             confirm_exit(Pid, Parent, Alias);
+        {?ORDER, warn_links} ->
+            supervisorring_bystanders:warn([Pid]),
+            loop(Pid, Parent);
         {?ORDER, bystander} ->
             supervisorring_bystanders:note_warning(),
             loop(Pid, Parent);
@@ -266,7 +269,7 @@ warn_if_handed_off(Pid) ->
                       _ -> false
                   end,
     case IsHandedOff of
-        true -> supervisorring_bystanders:warn(Pid);
+        true -> supervisorring_bystanders:warn([Pid]);
         false -> ok
     end.
 

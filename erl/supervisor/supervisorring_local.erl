@@ -163,7 +163,8 @@ start_failed(#child{key = Key, generation = Generation, token = Token}, Reason) 
     supervisorring_inputs:child_started(Key, Generation, Token, {error, Reason}).
 
 -spec finish(Reason :: term(), #local{}) -> no_return().
-finish(Reason, #local{sup = Sup}) ->
+finish(Reason, #local{sup = Sup} = Local) ->
+    supervisorring_bystanders:warn([Pid || {_Id, Pid} <- shown(Local)]),
     end_children(Sup),
     exit(Reason).
 

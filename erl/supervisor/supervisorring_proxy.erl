@@ -84,6 +84,9 @@ handle({'DOWN', Ending, process, _, _}, #proxy{ending = Ending} = Proxy) ->
 handle({?ORDER, collect_garbage}, Proxy) ->
     erlang:garbage_collect(),
     Proxy;
+handle({?ORDER, warn_links}, Proxy) ->
+    supervisorring_bystanders:warn([self()]),
+    Proxy;
 handle({?ORDER, bystander}, Proxy) ->
     supervisorring_bystanders:note_warning(),
     Proxy;

@@ -110,7 +110,7 @@ only_serves(_Start, _Pid) ->
     false.
 
 terminate(#guard{pid = Pid, monitor = Monitor} = Guard) ->
-    supervisorring_bystanders:warn(Pid),
+    supervisorring_bystanders:warn([Pid]),
     _ = send_system({terminate, {shutdown, passivated}}, Guard),
     receive {'DOWN', Monitor, process, _, _} -> true
     after ?TERMINATE_MS -> exit(Pid, kill)

@@ -323,7 +323,7 @@ class BeamPort : public Process {
                (row.state == State::failed && row.token == order[2]);
       });
     } else {
-      return false;
+      return what == "warn_links";  // The simulated children have no links.
     }
     return true;
   }

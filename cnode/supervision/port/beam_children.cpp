@@ -173,6 +173,12 @@ void BeamChildren::end_start(StartToken token) {
 
 // A C++ child is a process here, by the pid of its proxy.
 bool BeamChildren::exit_child(ProcessContext& context, const SupExitChild& exit) {
+  // After a terminate_child, a linked child may end for good, as in OTP.
+  const auto id = sup_->local->id_of(exit.pid);
+  if (exit.reason.is_atom("shutdown") &&
+      (sup_->local->stopping() || (id && sup_->local->is_to_restart(*id))))
+    beam_.order(tuple(atom("warn_links"), exit.pid));
+
   if (context.is_alive(exit.pid)) return false;
   beam_.order(tuple(atom("exit_child"), sup_->name, exit.pid, exit.reason));
   return true;

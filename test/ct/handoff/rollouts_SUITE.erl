@@ -18,7 +18,8 @@ suite() -> [{timetrap, {seconds, 90}}].
 
 all() ->
     [a_stop_of_the_tree_deletes_no_child, a_handoff_deletes_no_linked_child,
-     a_call_that_a_linked_handoff_interrupts_runs_once,
+     a_stop_elsewhere_deletes_no_linked_child, an_escalation_deletes_no_linked_child,
+     a_group_restart_deletes_no_linked_child, a_call_that_a_linked_handoff_interrupts_runs_once,
      migrate_reaches_the_new_instance_by_name, a_taken_name_has_its_remedy_logged,
      a_node_without_the_code_is_not_ready, a_beam_serves_what_a_class_cannot,
      a_class_is_checked_before_its_first_server, an_unfit_class_takes_no_unsaved_server,
@@ -94,6 +95,37 @@ a_handoff_deletes_no_linked_child(Config) ->
     supervise(Beam("c", ["a"]), #{}),
     await_placed(A, Games ++ Rooms, ["a", "b", "c", "x"]),
     in(A, fun() -> await_values(Games ++ Rooms) end).
+
+a_stop_elsewhere_deletes_no_linked_child(Config) ->
+    survive_links(#{}, fun(Top, _Unlinked) -> gen_server:stop(Top) end, Config).
+
+an_escalation_deletes_no_linked_child(Config) ->
+    survive_links(#{intensity => 0}, fun(_Top, Unlinked) -> exit(Unlinked, kill) end, Config).
+
+a_group_restart_deletes_no_linked_child(Config) ->
+    survive_links(#{strategy => one_for_all}, fun(_Top, Unlinked) -> exit(Unlinked, kill) end,
+                  Config).
+
+%% Each child on a is linked to one on b, whose supervisor then ends its children.
+survive_links(Flags, End, Config) ->
+    [A, B] = [beam("a", [], workers(Config)), beam("b", ["a"], workers(Config))],
+    supervise(A, #{}),
+    Top = supervise(B, Flags),
+    server_kit:await_owners(A, ?SUP, ["a", "b"]),
+    Ids = lists:append([[Game, Cpp] || {Game, Cpp} <- lists:zip(ids(game, 20), ids(cpp, 20))]),
+    in(B, fun() ->
+        add_saved(Ids),
+        Pid = fun(Id) -> supervisorring:whereis(?SUP, Id) end,
+        {[Unlinked | Here], There} = lists:partition(fun(Id) -> node(Pid(Id)) =:= node() end, Ids),
+        Count = min(length(Here), length(There)),
+        Pairs = lists:zip(lists:sublist(There, Count), lists:sublist(Here, Count)),
+        [true = call(Id, {link, Pid(Other)}) || {Id, Other} <- Pairs],
+
+        Linked = [Pid(Id) || {Id, _} <- Pairs],
+        End(Top, Pid(Unlinked)),
+        lists:foreach(fun dropin_kit:await_gone/1, Linked)
+    end),
+    in(A, fun() -> await_values(Ids) end).
 
 %% The child has the reason of a C++ instance that has moved, so its caller sent the call again.
 a_call_that_a_linked_handoff_interrupts_runs_once(_Config) ->
@@ -352,7 +384,8 @@ workers(Config) -> #{workers => [proplists:get_value(workers, Config)]}.
 supervise(Member, Flags) ->
     in(Member, fun() ->
         {ok, Pid} = supervisorring:start_link({local, ?SUP}, rollout_child, {ring, Flags}),
-        unlink(Pid)
+        unlink(Pid),
+        Pid
     end).
 
 ids(Kind, Count) -> [list_to_atom(lists:concat([Kind, N])) || N <- lists:seq(1, Count)].

@@ -6,7 +6,7 @@
 %% of the supervisor succeeds either way, and the node is ready once the code is loaded.
 -module(supervisorring_module_check).
 
--export([start/2]).
+-export([start/2, runs_module/1]).
 
 %% A node that joins is not ready before it has made the check.
 -define(FIRST_PAUSE_MS, 10).
@@ -46,6 +46,15 @@ start(Sup, Flags) ->
     end),
     ok.
 
+%% A member with a class of that name asks whether its servers would run as the module here.
+-spec runs_module(module()) -> boolean().
+runs_module(Module) ->
+    supervisorring_code:is_server(Module) andalso
+        case supervisorring_inputs:request(has_class, [Module]) of
+            loading -> not supervisorring_workers:may_have_class(Module);
+            HasClass -> not HasClass
+        end.
+
 may_own(Nodes) when is_list(Nodes) -> lists:member(node(), Nodes);
 may_own(Kind) -> Kind =/= native.
 
@@ -70,7 +79,7 @@ missing_server(Sup, #{on_demand := Module}) ->
         true ->
             logger:error("supervisorring: ~tp has on_demand: ~tp, but this node has no such module "
                          "with init/1, and no such C++ class. Correct the name, or leave this node "
-                         "out with members:.", [Sup, Module]),
+                         "out with the option members.", [Sup, Module]),
             [{server, Module}];
         false ->
             []

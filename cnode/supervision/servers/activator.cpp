@@ -122,12 +122,26 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
     return;
 
   start_server(context, id, [this, from, id](ProcessContext& own, const Term& answer) {
-    const bool has_failed = answer.is_tagged("failed", 2);
-    if (has_failed) local_.fallback_starts().note_refusal(id, answer[1], own.time().now);
-    if (has_failed && delegate(own, from, id, delegates_after(id, answer[1]), answer[1])) return;
-    if (has_failed || answer.is_tagged("ok", 2)) cannot_load_.erase(id);
+    if (answer.is_tagged("failed", 2)) return delegate_or_fail(own, from, id, answer);
+    if (answer.is_tagged("ok", 2)) cannot_load_.erase(id);
     answer_caller(own, from, id, answer);
   });
+}
+
+void Activator::delegate_or_fail(ProcessContext& context, const Term& from, const Term& id,
+                                 const Term& answer) {
+  const Term failure = answer[1];
+  const ProcessWork decide = [=, this](ProcessContext& own) {
+    local_.fallback_starts().note_refusal(id, failure, own.time().now);
+    if (delegate(own, from, id, delegates_after(id, failure), failure)) return;
+    cannot_load_.erase(id);
+    answer_caller(own, from, id, answer);
+  };
+
+  // A class may fail before its first load, which would have asked.
+  if (failure.is_tagged("cpp_exception", 2) || failure.is_tagged("bad_argument", 2))
+    local_.fallback_starts().find_beams(context, decide);
+  else decide(context);
 }
 
 void Activator::answer_caller(ProcessContext& context, const Term& from, const Term& id,

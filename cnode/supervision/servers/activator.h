@@ -78,6 +78,7 @@ class Activator {
   void note_failed_activation(ProcessContext&, const Term& id, const Term& reason);
   // As Store::read(), but it answers in this process.
   void read_record(ProcessContext&, const Term& id, const StoreAnswer& then);
+  void delegate_or_fail(ProcessContext&, const Term& from, const Term& id, const Term& answer);
   // `failure` is the reason of the start here, or [] if there was none.
   std::vector<Term> delegates_after(const Term& id, const Term& failure) const;
   bool delegate(ProcessContext&, const Term& from, const Term& id, std::vector<Term> members,

@@ -78,13 +78,21 @@ void FallbackStarts::ask_all(ProcessContext& context, const Term& module) {
 
 void FallbackStarts::ask(ProcessContext& context, const Term& module, const Term& node,
                          Duration timeout, CallContinuation then) {
-  context.erpc(node, atom("code"), atom("ensure_loaded"), {module}, timeout,
-               [=, this, then = std::move(then)](ProcessContext& own, const CallResult& answer) {
-                 if (answer.ok)
-                   modules_[module][node] =
-                       answer.value.is_tagged("module", 2) ? HasModule::yes : HasModule::no;
-                 then(own, answer);
-               });
+  const auto answered = [=, this, then = std::move(then)](ProcessContext& own, CallResult answer) {
+    // Release 0.8 lacks runs_module/1.
+    if (!may_decline() && !answer.value.is_atom("timeout") && !answer.value.is_atom("noconnection"))
+      answer.ok = true;
+    const bool has_module = answer.value.is_tagged("module", 2) || answer.value.is_atom("true");
+    if (answer.ok) modules_[module][node] = has_module ? HasModule::yes : HasModule::no;
+    then(own, answer);
+  };
+
+  // BEAMs mostly have the same classes, and a class wins over a module.
+  if (may_decline())
+    context.erpc(node, atom("code"), atom("ensure_loaded"), {module}, timeout, answered);
+  else
+    context.erpc(node, atom("supervisorring_module_check"), atom("runs_module"), {module}, timeout,
+                 answered);
 }
 
 bool FallbackStarts::delegate(ProcessContext& context, const ChildSpec& spec,
@@ -167,12 +175,19 @@ bool FallbackStarts::pass_on(ProcessContext& context, const ChildSpec& spec, con
 // ---- servers on demand -----------------------------------------------------------------------
 
 std::vector<Term> FallbackStarts::beams() const {
-  return may_decline() ? fallbacks() : std::vector<Term>();
+  if (may_decline()) return fallbacks();
+  if (!sup_.flags.on_demand || modules_.empty()) return {};
+  return fallbacks_where(sup_.flags.on_demand->spec_for(Term()), HasModule::yes);
+}
+
+void FallbackStarts::find_beams(ProcessContext& context, const ProcessWork& then) {
+  if (may_decline()) return then(context);
+  ask_whether_takeover(context, [then](ProcessContext& own, bool) { then(own); });
 }
 
 void FallbackStarts::ask_whether_takeover(ProcessContext& context,
                                           const std::function<void(ProcessContext&, bool)>& then) {
-  if (!sup_.flags.on_demand || !has_beams()) return then(context, false);
+  if (!may_take_over()) return then(context, false);
 
   const ChildSpec spec = sup_.flags.on_demand->spec_for(Term());
   if (!fallbacks_where(spec, HasModule::yes).empty()) return then(context, true);
@@ -212,7 +227,7 @@ void FallbackStarts::note_refusal(const Term& id, const Term& reason, Instant no
 }
 
 std::vector<Term> FallbackStarts::creators() const {
-  if (unfit_.is_nil() || !sup_.flags.on_demand || !has_beams()) return {};
+  if (unfit_.is_nil() || !may_take_over()) return {};
   return fallbacks_where(sup_.flags.on_demand->spec_for(Term()), HasModule::yes);
 }
 

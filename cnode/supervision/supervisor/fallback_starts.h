@@ -7,6 +7,7 @@
 // are asked about each module that runs here. It runs in the local supervisor's process.
 //
 // The Activator passes servers on demand on by itself. It learns here which BEAMs can take them.
+// That also applies to a BEAM whose class stands for a module that other members still run.
 #pragma once
 
 #include <functional>
@@ -47,14 +48,17 @@ class FallbackStarts {
   bool delegate(ProcessContext&, const SupRequest& new_child, const CallContinuation& then);
 
   // ---- servers on demand, on their owner --------------------------------------------------------
-  // Returns the BEAM members that may own children. There are none for a member that is a BEAM.
+  // Returns the BEAM members that may own children. For a BEAM, only those that are known to run
+  // the module count.
   std::vector<Term> beams() const;
+  // `then` runs when beams() knows one of those, if there is any.
+  void find_beams(ProcessContext&, const ProcessWork& then);
   // `then` gets the stored record, which is marked if it is a takeover (worker/server/takeover.h).
   using Record = std::function<void(ProcessContext&, const Term&)>;
   void mark_takeover(ProcessContext&, const Term& record, const Record& then);
   // `then` gets the record against which the class of a server without one is checked, or [].
   void find_example(ProcessContext&, const Record& then);
-  bool wants_example() const { return sup_.flags.on_demand && example_.is_open() && has_beams(); }
+  bool wants_example() const { return example_.is_open() && may_take_over(); }
   void note_fitting_example() { example_.close(); }
   // A server has not started here for that reason.
   void note_refusal(const Term& id, const Term& reason, Instant now);
@@ -77,7 +81,7 @@ class FallbackStarts {
   enum class HasModule : std::uint8_t { no, unknown, yes };
 
   bool may_decline() const { return sup_.manager && sup_.manager->fallbacks().may_decline(); }
-  bool has_beams() const { return !beams().empty(); }
+  bool may_take_over() const { return sup_.flags.on_demand && !fallbacks().empty(); }
   void ask_whether_takeover(ProcessContext&, const std::function<void(ProcessContext&, bool)>&);
   bool pass_on(ProcessContext&, const ChildSpec&, const Term& request, CallContinuation then);
   bool pass_on_with_share(ProcessContext&, const ChildSpec&, const Term& spec,

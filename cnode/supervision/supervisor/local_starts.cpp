@@ -109,8 +109,8 @@ void LocalStarts::start_native(ProcessContext& context, const SupStart& start, W
       parts_.views.view() && sup_.manager && sup_.manager->names().spec_of(child.id);
   const bool may_have_run =
       !local_.calls().is<asked_by::Process>(start.call) || start.replaces.is_pid() || exists;
-  const bool restores =
-      (may_have_run && parts_.store.may_have(child)) || local_.fallback_starts().wants_example();
+  const bool restores = (may_have_run && parts_.store.may_have(child)) ||
+                        (start.spec->is_on_demand() && local_.fallback_starts().wants_example());
 
   NativeStart native{std::move(worker), context.self()};
   native.child = {child.supervisor, child.id};
@@ -186,13 +186,13 @@ void LocalStarts::start_answered(ProcessContext& context, StartToken token,
 }
 
 void LocalStarts::restore(ProcessContext& context, const Term& id, Role role, Restored then) {
-  if (!parts_.store.may_have({sup_.name, id})) return restore_nothing(context, then);
-  const Store::Answer restored = [this, self = context.self(), then = std::move(then)](
+  if (!parts_.store.may_have({sup_.name, id})) return restore_nothing(context, id, then);
+  const Store::Answer restored = [this, id, self = context.self(), then = std::move(then)](
                                      ProcessContext& in, const StoreResult& result) {
-    in.run_in(self, [this, then, result](ProcessContext& own) {
+    in.run_in(self, [this, id, then, result](ProcessContext& own) {
       if (!result)
         return then(own, Error{result.reason().as_text().value_or(to_text(result.reason(), 200))});
-      if (!result.value().is_tuple(2)) return restore_nothing(own, then);
+      if (!result.value().is_tuple(2)) return restore_nothing(own, id, then);
       const Result<Term> state = decode_state(result.value()[0].bytes());
       if (!state) return then(own, Error{state.error()});
       const auto record = ServerRecord::from(*state);
@@ -210,7 +210,8 @@ void LocalStarts::restore(ProcessContext& context, const Term& id, Role role, Re
                     });
 }
 
-void LocalStarts::restore_nothing(ProcessContext& context, const Restored& then) {
+void LocalStarts::restore_nothing(ProcessContext& context, const Term& id, const Restored& then) {
+  if (!sup_.is_unlisted(id)) return then(context, Release{});
   local_.fallback_starts().find_example(context, [then](ProcessContext& own, const Term& example) {
     then(own, Release{.example = example});
   });

@@ -62,7 +62,7 @@ class LocalStarts {
   void refuse(ProcessContext&, const SupStart&, const std::string& why);
   void start_native(ProcessContext&, const SupStart&, Worker);
   bool is_first_start(const SupStart&) const;
-  void restore_nothing(ProcessContext&, const Restored& then);
+  void restore_nothing(ProcessContext&, const Term& id, const Restored& then);
   void load(ProcessContext&, StartToken, const Term& id, const Term& pid);
   void succeed(ProcessContext&, StartToken, const Term& pid);
   void fail(ProcessContext&, StartToken, const Term& reason);

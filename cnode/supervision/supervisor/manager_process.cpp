@@ -266,7 +266,7 @@ void ManagerProcess::activate_view(ProcessContext& context) {
   expire_list(context.time().now);
   if (sup_->list->spreads_itself() || sup_->list->is_expired()) read_list(context);
   sup_->manager->view_activated(activated_, std::move(runners), context.time().now);
-  if (sup_->manager->fallbacks().may_decline())
+  if (sup_->manager->fallbacks().may_decline() || sup_->flags.on_demand)
     in_local(context,
              [](LocalSup& local, ProcessContext& own) { local.fallback_starts().ask_again(own); });
 }

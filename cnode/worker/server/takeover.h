@@ -1,4 +1,4 @@
-// A takeover: a C node loads the state of a server whose module a BEAM member runs.
+// A takeover: a class loads the state of a server whose module another member runs.
 //
 // That BEAM will get the server back, so a class that cannot hold all of the module's state refuses
 // it, and a BEAM serves it instead (supervision/supervisor/fallback_starts.h). Without such a BEAM,

@@ -22,6 +22,7 @@ all() ->
      a_group_restart_deletes_no_linked_child, a_call_that_a_linked_handoff_interrupts_runs_once,
      migrate_reaches_the_new_instance_by_name, a_taken_name_has_its_remedy_logged,
      a_node_without_the_code_is_not_ready, a_beam_serves_what_a_class_cannot,
+     a_beam_serves_what_a_class_on_another_cannot,
      a_class_is_checked_before_its_first_server, an_unfit_class_takes_no_unsaved_server,
      a_rollback_keeps_a_field_and_a_key,
      a_large_state_moves, a_large_state_with_a_name_survives_a_failed_handoff,
@@ -274,6 +275,38 @@ a_beam_serves_what_a_class_cannot(Config) ->
     ?assertEqual(0, ring_cluster:await_exit(CNode, ?MS)),
     in(A, fun() ->
         [?assertEqual({Sup, [2], [[]]}, {Sup, call_all(Sup, New, add), call_all(Sup, New, tags)})
+         || Sup <- Sups]
+    end).
+
+%% The canary has the module too, but its classes win.
+a_beam_serves_what_a_class_on_another_cannot(Config) ->
+    Sups = [narrow, forgetful, broken, sound],
+    {Old, New} = {lists:seq(1, 20), lists:seq(21, 40)},
+    Supervise = fun(Member) ->
+        in(Member, fun() -> [dropin_kit:define(Sup, ?SERVER) || Sup <- Sups] end),
+        [server_kit:supervise(Member, [{name, Sup}, {on_demand, Sup}]) || Sup <- Sups]
+    end,
+    Supervise(A = beam("a", [])),
+    in(A, fun() ->
+        [[1] = call_all(Sup, Old, add) || Sup <- Sups],
+        [ok = supervisorring:terminate_child(Sup, Id) || Sup <- Sups, Id <- tl(tl(Old))]
+    end),
+
+    Supervise(B = beam("b", ["a"], workers(Config))),
+    [server_kit:await_owners(A, Sup, ["a", "b"]) || Sup <- Sups],
+    in(A, fun() ->
+        [?assertEqual({Sup, [1], [2]}, {Sup, call_all(Sup, New, add), call_all(Sup, Old, add)})
+         || Sup <- Sups],
+        [?assertEqual(supervisorring:find(sound, Id), node(supervisorring:whereis(sound, Id)))
+         || Id <- New]
+    end),
+    ?assertEqual(3, length([Sent || children_sent_back = Sent <- problems(B, degraded)])),
+
+    ring_cluster:stop_beam(B),
+    in(A, fun() ->
+        [?assertEqual({Sup, [3], [2], [[]]},
+                      {Sup, call_all(Sup, Old, add), call_all(Sup, New, add),
+                       call_all(Sup, New, tags)})
          || Sup <- Sups]
     end).
 

@@ -9,6 +9,9 @@
 namespace supervisorring {
 namespace {
 
+// While no state is stored, at most one read in this time delays the new servers.
+constexpr Duration kReadAgain = std::chrono::seconds(1);
+
 // `states` is a page of StateScan::read().
 Term first_example(const Term& states) {
   for (const Term& entry : states.elements()) {
@@ -26,7 +29,8 @@ Term first_example(const Term& states) {
 }  // namespace
 
 void ExampleState::find(ProcessContext& context, const Term& supervisor, Found then) {
-  if (phase_ == Phase::found || phase_ == Phase::closed) return then(context, Term(record_));
+  if (phase_ == Phase::found || phase_ == Phase::closed || context.time().now < next_read_)
+    return then(context, Term(record_));
 
   waiting_.push_back(std::move(then));
   if (std::exchange(phase_, Phase::reading) == Phase::reading) return;
@@ -40,8 +44,8 @@ void ExampleState::take_page(ProcessContext& context, const CallResult& page) {
   const Term example = is_read ? first_example(page.value[1]) : Term();
 
   // A refusal is quick, but a store that is too slow would delay every new server.
-  const bool is_refused = page.ok && !is_read;
-  phase_ = is_refused ? Phase::unread : example.is_nil() ? Phase::closed : Phase::found;
+  phase_ = !page.ok ? Phase::closed : example.is_nil() ? Phase::unread : Phase::found;
+  if (is_read && example.is_nil()) next_read_ = context.time().now + kReadAgain;
   record_ = example;
   for (const Found& then : std::exchange(waiting_, {})) then(context, example);
 }
@@ -54,6 +58,7 @@ void ExampleState::close() {
 
 void ExampleState::reopen() {
   if (phase_ == Phase::closed) phase_ = Phase::unread;
+  next_read_ = {};
 }
 
 }  // namespace supervisorring

@@ -32,6 +32,7 @@ class ExampleState {
   Phase phase_ = Phase::unread;
   Term record_;                 // It is [] in any phase but `found`.
   std::vector<Found> waiting_;  // It is empty in any phase but `reading`.
+  Instant next_read_{};
 };
 
 }  // namespace supervisorring

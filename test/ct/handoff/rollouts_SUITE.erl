@@ -22,7 +22,7 @@ all() ->
      a_group_restart_deletes_no_linked_child, a_call_that_a_linked_handoff_interrupts_runs_once,
      migrate_reaches_the_new_instance_by_name, a_taken_name_has_its_remedy_logged,
      a_node_without_the_code_is_not_ready, a_beam_serves_what_a_class_cannot,
-     a_beam_serves_what_a_class_on_another_cannot,
+     a_beam_serves_what_a_class_on_another_cannot, a_class_is_checked_once_there_is_a_state,
      a_class_is_checked_before_its_first_server, an_unfit_class_takes_no_unsaved_server,
      a_rollback_keeps_a_field_and_a_key,
      a_large_state_moves, a_large_state_with_a_name_survives_a_failed_handoff,
@@ -309,6 +309,27 @@ a_beam_serves_what_a_class_on_another_cannot(Config) ->
                        call_all(Sup, New, tags)})
          || Sup <- Sups]
     end).
+
+%% The store is empty when the class creates its first server.
+a_class_is_checked_once_there_is_a_state(Config) ->
+    A = beam("a", []),
+    in(A, fun() -> dropin_kit:define(forgetful, ?SERVER) end),
+    server_kit:supervise(A, [{name, forgetful}, {on_demand, forgetful}]),
+    #{node := Cpp} = CNode = server_kit:c_node("x", ["a"], [forgetful], [], Config),
+    server_kit:await_owners(A, forgetful, ["a", "x"]),
+    Later = in(A, fun() ->
+        IsOnCpp = fun(Id) -> supervisorring:find(forgetful, Id) =:= Cpp end,
+        {[First | OnCpp], OnBeam} = lists:partition(IsOnCpp, lists:seq(1, 40)),
+        [1] = call_all(forgetful, [First | OnBeam], add),
+        %% The node looks for a state once a second.
+        timer:sleep(1000),
+        [1] = call_all(forgetful, OnCpp, add),
+        OnCpp
+    end),
+
+    ring_cluster:signal(CNode, "TERM"),
+    ?assertEqual(0, ring_cluster:await_exit(CNode, ?MS)),
+    ?assertEqual([2], in(A, fun() -> call_all(forgetful, Later, add) end)).
 
 %% No saved state has reached the class when the first new id is called.
 a_class_is_checked_before_its_first_server(Config) ->

@@ -317,7 +317,7 @@ void HealthAssessment::check_children(const StatusPart& supervisor) {
   if (const auto modules = supervisor["missing_code"].texts(); !modules.empty())
     not_serving("missing_code", "lacks the code for " + name,
                 "the node has no module and no C++ class for " + phrase::names(modules) +
-                    "; add that to its release, or leave the node out with members:");
+                    "; add that to its release, or leave the node out with the option members");
   else if (supervisor["checks_code"].is())
     routine("joining", "is checking its code for " + name,
             "the node does not know yet whether it has the code for the children of " + name);

@@ -47,7 +47,9 @@ StrandState StrandStart::begin(ChildStrand& strand) {
     // A held child needs its state before setup() goes on, so its release waits instead.
     if (strand.starts_held()) {
       unanswered_ = Unanswered::init;
-      return answer(strand, StrandState::held);
+      const StrandState held = answer(strand, StrandState::held);
+      if (strand.is_suspended()) suspended_since_ = strand.home().now();
+      return held;
     }
     strand.runner().activate(std::nullopt);
     activate_in_test(strand);
@@ -111,6 +113,7 @@ void StrandStart::start_again(ChildStrand& strand) {
   strand.wanted_checkpoint().reset();
   strand.act(action::LeaveAll{});
   strand.drop_messages();
+  suspended_since_.reset();
 
   if (!std::holds_alternative<GenServer::Ok>(strand.make_object()))
     throw GenServer::Exit{atom("init_failed")};
@@ -120,7 +123,7 @@ StrandState StrandStart::answer_or_wait(ChildStrand& strand, Unanswered what) {
   unanswered_ = what;
   if (!strand.is_suspended()) return answer(strand, StrandState::running);
 
-  setup_resumed_ = strand.home().now();
+  if (!suspended_since_) suspended_since_ = strand.home().now();
   return StrandState::running;
 }
 
@@ -130,13 +133,14 @@ StrandState StrandStart::answer(ChildStrand& strand, StrandState state) {
                                 .awaits_state = strand.is_suspended()});
   if (unanswered_ == Unanswered::release) strand.act(action::StateTaken{});
   unanswered_ = Unanswered::nothing;
+  suspended_since_.reset();
 
   return is_previewing() && state == StrandState::running ? StrandState::held : state;
 }
 
 StrandState StrandStart::resume(ChildStrand& strand) {
   if (strand.is_suspended()) return strand.state();
-  note_setup_time(strand, setup_resumed_);
+  if (suspended_since_) note_setup_time(strand, *suspended_since_);
 
   // A candidate cannot write yet, so a change by its setup() counts as one by activate().
   const bool is_candidate = strand.starts_as_candidate();
@@ -155,7 +159,7 @@ StrandState StrandStart::resume(ChildStrand& strand) {
 // Only the holder can write, and a candidate does not become that before its start is answered.
 StrandState StrandStart::before_checkpoint(ChildStrand& strand) {
   if (!strand.starts_as_candidate() || !is_unanswered()) return strand.state();
-  note_setup_time(strand, setup_resumed_);
+  if (suspended_since_) note_setup_time(strand, *suspended_since_);
   return answer(strand, strand.state());
 }
 

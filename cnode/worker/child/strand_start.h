@@ -60,11 +60,12 @@ class StrandStart {
   [[nodiscard]] StrandState answer_or_wait(ChildStrand&, Unanswered);
   [[nodiscard]] StrandState answer(ChildStrand&, StrandState);
   static bool has_started_with(ChildStrand&, const Early&, const Term& state);
-  static void start_again(ChildStrand&);
+  void start_again(ChildStrand&);
   bool is_previewing() const { return early_ && early_->is_preview; }
 
   std::unique_ptr<Early> early_;
-  Instant setup_resumed_;  // The setup() got its state then, or was suspended without awaiting one.
+  // The setup() was first suspended then. What it awaits also runs while the child is held.
+  std::optional<Instant> suspended_since_;
   Unanswered unanswered_ = Unanswered::nothing;
   bool is_tentative_ = false;
 };

@@ -175,6 +175,8 @@ sr_system_test(deploys EXTRA LOCK checkout
 set(kind packages)
 sr_system_test(released_programs LONG COMMAND test/releases/run.sh)
 sr_system_test(released_tests LONG LOCK checkout COMMAND test/releases/tests.sh --slice)
+# It runs three suites at once.
+set_tests_properties(released_tests PROPERTIES PROCESSORS 6)
 sr_system_test(own_tools LONG COMMAND test/packages/own_tools.sh)
 sr_system_test(docs LONG LOCK checkout COMMAND ${make} docs)
 # These run Ninja themselves, so they wait until the builds have ended.

@@ -130,7 +130,7 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
 
 void Activator::delegate_or_fail(ProcessContext& context, const Term& from, const Term& id,
                                  const Term& answer) {
-  const Term failure = answer[1];
+  const Term& failure = answer[1];
   const ProcessWork decide = [=, this](ProcessContext& own) {
     local_.fallback_starts().note_refusal(id, failure, own.time().now);
     if (delegate(own, from, id, delegates_after(id, failure), failure)) return;

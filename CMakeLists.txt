@@ -51,7 +51,6 @@ find_package(Boost ${SR_OLDEST_BOOST} REQUIRED CONFIG)
 find_package(spdlog REQUIRED)
 find_package(SQLite3 REQUIRED)
 find_package(PostgreSQL 14 REQUIRED)
-find_package(prometheus-cpp REQUIRED)
 find_package(nlohmann_json REQUIRED)
 find_package(CLI11 REQUIRED)
 find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
@@ -59,7 +58,7 @@ include(cnode/program/package/FindErlInterface.cmake)
 
 # The libraries may be anywhere. Their targets are not linked, since most are used as headers alone,
 # and the static binary needs the static form of the others.
-foreach(library OpenSSL::Crypto spdlog::spdlog prometheus-cpp::core nlohmann_json::nlohmann_json)
+foreach(library OpenSSL::Crypto spdlog::spdlog nlohmann_json::nlohmann_json)
   include_directories(SYSTEM $<TARGET_PROPERTY:${library},INTERFACE_INCLUDE_DIRECTORIES>)
 endforeach()
 include_directories(SYSTEM ${SQLite3_INCLUDE_DIR})

@@ -184,9 +184,8 @@ test-elixir: erl configure-tests ## run the ExUnit tests
 test-oracle: erl ## compare servers with a real gen_server
 	@ORACLE_SEED=$(or $(SEED),1) ORACLE_SEEDS=$(or $(SEEDS),1000) test/ct/run.sh server_oracle_SUITE
 
-# The examples, exports, commands and flags of the earlier releases, and the tests of the last one.
-test-releases: build ## run the programs and tests of earlier releases
-	@BUILD=$(abspath $(BUILD)) test/releases/run.sh
+# The guides, the ticket shop, the ExUnit tests and the suites of the last release, unchanged.
+test-releases: build ## run the tests of the last release
 	@BUILD=$(abspath $(BUILD)) test/releases/tests.sh
 
 # Small projects that have this one as a dependency: rebar3 (_checkouts, git)

@@ -114,7 +114,7 @@ defmodule Supervisorring.MixProject do
       build_tools: ~w(mix rebar3 make cmake),
       files:
         ~w(CMakeLists.txt CMakePresets.json Makefile cnode erl mix.exs rebar.config) ++
-          ~w(scripts .ci/setup prebuilt) ++
+          ~w(scripts prebuilt) ++
           ~w(priv/README.md priv/monitoring priv/rebar-hook priv/LICENSE.txt priv/NOTICES.txt) ++
           ~w(guides docs examples CHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md)
     ]

@@ -75,6 +75,7 @@ target_sources(sr_api PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/page_text.cpp)
 set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/page_text.cpp PROPERTIES UNITY_GROUP main)
 
 target_include_directories(sr_storage SYSTEM PRIVATE ${XXHASH_INCLUDE_DIR})
+target_include_directories(sr_worker SYSTEM PRIVATE ${XXHASH_INCLUDE_DIR})
 # libpq is loaded at run time (storage/libpq/libpq.h), so only its header is needed here.
 target_include_directories(sr_databases SYSTEM PRIVATE ${PostgreSQL_INCLUDE_DIR})
 if(APPLE)

@@ -121,7 +121,7 @@ add_executable(unit_tests ${unit_sources})
 add_executable(node_tests ${node_sources})
 foreach(program unit_tests node_tests)
   target_link_libraries(${program} PRIVATE
-    sr_sim sr_test_paths ErlInterface::ei prometheus-cpp::core
+    sr_sim sr_test_paths ErlInterface::ei
     GTest::gtest GTest::gtest_main)
   target_include_directories(${program} PRIVATE unit)
 endforeach()

@@ -173,7 +173,6 @@ sr_system_test(deploys EXTRA LOCK checkout
 # ---- releases, packages and dependent projects -------------------------------------------------
 
 set(kind packages)
-sr_system_test(released_programs LONG COMMAND test/releases/run.sh)
 sr_system_test(released_tests LONG LOCK checkout COMMAND test/releases/tests.sh --slice)
 # It runs three suites at once.
 set_tests_properties(released_tests PROPERTIES PROCESSORS 6)

@@ -1,14 +1,16 @@
 #include "storage/stores.h"
 
+#include "cluster/member/release.h"
+
 namespace supervisorring {
 
 std::string BackendCheck::other_store(const Term& node) const {
   const PeerInfo* const there = peers_.find(node);
   if (!there || !(there->hello || there->has_no_such_process)) return "";
   if (there->is_outdated)
-    return to_text(node) +
-           " runs a release before 0.8 (upgrade all members to 0.8 first, or stop them all and "
-           "then upgrade)";
+    return to_text(node) + " runs a release before " + to_text(kOldestPeer) +
+           " (upgrade all members to " + to_text(kOldestPeer) +
+           " first, or stop them all and then upgrade)";
   const Term own = database_ ? database_->name() : Term();
   if (own.is_nil() != there->store.is_nil())
     return to_text(node) + (database_ ? " does not use PostgreSQL, and this node does"

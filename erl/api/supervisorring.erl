@@ -19,8 +19,8 @@
 -export([drain/0, drain/1, undrain/0, undrain/1, cordon/0, cordon/1, uncordon/0, uncordon/1]).
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 %% Asked of members by clients and C++ nodes.
--export([locate/2, place/2, definition/1, store/1, resolve_id/2, stored_page/2, may_repeat/2]).
--export([cluster/1, keep_child/3, forget_child/2, identify/2, states_page/2, carry_out_removal/2]).
+-export([locate/2, place/2, definition/1, store/1, stored_page/2, may_repeat/2]).
+-export([cluster/1, keep_child/3, forget_child/2, states_page/2, carry_out_removal/2]).
 -export([find_id/2, ask_encoded/2, call_outcomes/2, is_serving/0, owners/1]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
@@ -647,15 +647,6 @@ keep_child(Sup, Id, Spec) -> supervisorring_member:request(keep_child, [Sup, Id,
 forget_child(Sup, Id) -> supervisorring_member:request(forget_child, [Sup, Id]).
 
 %% @private For the commands of `ringnode' (cnode/api/admin/resolve_id.h).
--spec resolve_id(sup(), Text :: binary()) -> {ok, id()} | {error, binary()}.
-resolve_id(Sup, Text) -> ask(resolve_id, [Sup, Text]).
-
-%% @private The same.
--spec identify(sup(), Text :: binary()) ->
-          {ok | unowned | unknown | unlisted | unavailable, id()} | {error, binary()}.
-identify(Sup, Text) -> supervisorring_lookup:ask_store(identify, [Sup, Text]).
-
-%% @private The same.
 -spec find_id(sup(), Text :: binary()) ->
           {ok | unowned | unknown | absent | unlisted | unavailable, id()} | {error, binary()}.
 find_id(Sup, Text) -> supervisorring_lookup:ask_store(find_id, [Sup, Text]).

@@ -56,7 +56,7 @@ table() ->
 check() ->
     Keys = maps:keys(table()),
     [logger:warning("supervisorring: the configuration key ~tp is unknown and has no effect; "
-                    "the nearest is ~p", [Key, nearest(Key, Keys)])
+                    "the keys are ~w", [Key, lists:sort(Keys)])
      || {Key, _} <- application:get_all_env(?APP), not lists:member(Key, Keys ++ ?OTHER_KEYS)],
     Errors = case [Error || Key <- Keys, {error, Error} <- [read(Key)]] of
                  [] -> missing_cluster_size() ++ missing_quorum();
@@ -210,21 +210,3 @@ expected({time, UnitMs, Min, Max}) ->
                       case UnitMs of 1 -> "milliseconds"; ?DAY_MS -> "days" end]);
 expected({one_of, Atoms}) ->
     iolist_to_binary(["one of " | lists:join(", ", [atom_to_list(Atom) || Atom <- Atoms])]).
-
-%% A key that begins with the typed one comes first, as `lease_ms' for `lease'.
--spec nearest(term(), [key()]) -> key().
-nearest(Typed, Keys) ->
-    Text = lists:flatten(io_lib:format("~tp", [Typed])),
-    element(3, lists:min([{not lists:prefix(Text, atom_to_list(Key)),
-                           edit_distance(Text, atom_to_list(Key)), Key} || Key <- Keys])).
-
-edit_distance(From, To) ->
-    First = lists:seq(0, length(To)),
-    lists:last(lists:foldl(fun(Char, Row) -> next_row(Char, To, Row, hd(Row) + 1) end,
-                           First, From)).
-
-next_row(Char, [Other | Rest], [Diagonal, Above | Row], Left) ->
-    Cost = case Char of Other -> 0; _ -> 1 end,
-    [Left | next_row(Char, Rest, [Above | Row], lists:min([Left + 1, Above + 1, Diagonal + Cost]))];
-next_row(_Char, [], _Row, Left) ->
-    [Left].

@@ -11,7 +11,7 @@
 -export_type([value/0]).
 
 %% No-break spaces and byte order marks count as white space.
--define(PADDING, [$\s, $\t, $\r, $\n, 16#A0, 16#FEFF]).
+-define(PADDING, [$\s, $\t, $\r, $\n, "\r\n", 16#A0, 16#FEFF]).
 
 -spec literal(value()) -> string().
 literal(Value) when is_atom(Value) -> atom_to_list(Value);
@@ -37,47 +37,38 @@ unquoted(Text) ->
 %% Returns it in lower case, with dashes and without an atom's colon: `:Keep_All' is "keep-all".
 -spec word(value()) -> string().
 word(Value) ->
-    case literal(string:lowercase(string:trim(text(Value), leading, ":"))) of
-        "warn" -> "warning";
-        Word -> [case Char of $_ -> $-; _ -> Char end || Char <- Word]
+    Word = string:lowercase(string:trim(text(Value), leading, ":")),
+    lists:flatten(string:replace(Word, "_", "-", all)).
+
+%% Takes decimal digits.
+-spec number(value()) -> non_neg_integer().
+number(Value) ->
+    case list_to_integer(text(Value)) of
+        Number when Number >= 0 -> Number
     end.
 
-%% Takes decimal digits, which may be grouped by underscores.
--spec number(value()) -> integer().
-number(Value) when is_integer(Value) ->
-    Value;
-number(Value) ->
-    {match, [Digits]} = captures(text(Value), "^\\+?(\\d(?:[\\d_]*\\d)?)$"),
-    list_to_integer([Digit || Digit <- Digits, Digit =/= $_]).
-
-%% Takes "5m", "1.5 s" or "1h30m". A bare number counts in the given unit.
--spec time_ms(value(), UnitMs :: pos_integer()) -> integer().
+%% Takes "5m", "1.5s" or "1h30m". A bare number counts in the given unit.
+-spec time_ms(value(), UnitMs :: pos_integer()) -> non_neg_integer().
 time_ms(Value, UnitMs) ->
     try number(Value) * UnitMs
-    catch error:_ -> round(sum_of_times(string:lowercase(text(Value))))
+    catch error:_ -> round(sum_of_times(text(Value)))
     end.
 
 sum_of_times(Text) ->
     {match, [Whole, Fraction, Unit, Rest]} =
-        captures(Text, "^([\\d_]+)(?:\\.(\\d+))? *([a-z]+) *(.*)$"),
-    Ms = (number(Whole) + list_to_float("0." ++ Fraction ++ "0")) * unit_ms(Unit),
+        re:run(Text, "^(\\d+)(?:\\.(\\d+))?([a-z]+)(.*)$", [{capture, all_but_first, list}]),
+    UnitMs = map_get(Unit, #{"ms" => 1, "s" => 1000, "m" => 60000, "h" => 3600000,
+                             "d" => 86400000}),
+    Ms = list_to_float(Whole ++ "." ++ Fraction ++ "0") * UnitMs,
     case Rest of
         "" -> Ms;
         _ -> Ms + sum_of_times(Rest)
     end.
 
-unit_ms(Name) ->
-    hd([Ms || {Names, Ms} <- [{["ms", "msec", "millisecond", "milliseconds"], 1},
-                              {["s", "sec", "secs", "second", "seconds"], 1000},
-                              {["m", "min", "mins", "minute", "minutes"], 60000},
-                              {["h", "hr", "hour", "hours"], 3600000},
-                              {["d", "day", "days"], 86400000}],
-              lists:member(Name, Names)]).
-
 %% Splits the value at commas and white space.
 -spec list(value()) -> [string()].
 list(Value) ->
-    [Item || Each <- string:lexemes(text(Value), [$,, "\r\n" | ?PADDING]),
+    [Item || Each <- string:lexemes(text(Value), [$, | ?PADDING]),
              [_ | _] = Item <- [text(Each)]].
 
 %% Expands a leading tilde.
@@ -89,11 +80,7 @@ path(Value) ->
         {Path, _} -> Path
     end.
 
-unpadded(Text) ->
-    IsPadding = fun(Char) -> lists:member(Char, ?PADDING) end,
-    lists:dropwhile(IsPadding, lists:reverse(lists:dropwhile(IsPadding, lists:reverse(Text)))).
-
-captures(Text, Pattern) -> re:run(Text, Pattern, [unicode, {capture, all_but_first, list}]).
+unpadded(Text) -> string:trim(Text, both, ?PADDING).
 
 %% Tells whether that is what an unset variable, a missing header or an empty field gives. The empty
 %% list is left to the caller, since it is a value of many options.

@@ -8,9 +8,8 @@
 %%   supervisorring: [cxxflags: ["-Wall"], ldflags: ["-lz"]]
 %% ]
 %% '''
-%% It builds the `.cpp', `.cc' and `.cxx' files below `c_src/' into `priv/workers/APP.so', with
-%% `-O2 -g'. Exactly one of them has `SUPERVISORRING_WORKERS'. If they call a C function that no
-%% linked library has, it also compiles all `.c' files there, as C. Each application of an umbrella,
+%% It builds the `.cpp', `.cc', `.cxx' and `.c' files below `c_src/' into `priv/workers/APP.so',
+%% with `-O2 -g'. Exactly one of them has `SUPERVISORRING_WORKERS'. Each application of an umbrella,
 %% and each dependency, can have its own library.
 %%
 %% The option `sources' names the C and C++ files instead, for example to leave out a NIF. It is a

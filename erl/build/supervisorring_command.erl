@@ -76,14 +76,9 @@ find(Name) ->
 bytes(Name) when is_binary(Name) -> Name;
 bytes(Name) -> unicode:characters_to_binary(Name, unicode, file:native_name_encoding()).
 
-%% Bytes that are no UTF-8 are read as Latin-1.
+%% A compiler quotes sources in any encoding, and `~ts' takes any bytes.
 -spec text(iodata()) -> unicode:unicode_binary().
-text(Data) ->
-    Bytes = iolist_to_binary(Data),
-    case unicode:characters_to_binary(Bytes) of
-        Bytes -> Bytes;
-        _ -> unicode:characters_to_binary(Bytes, latin1)
-    end.
+text(Data) -> unicode:characters_to_binary(io_lib:format("~ts", [iolist_to_binary(Data)])).
 
 %% Prints whole lines, or nothing.
 -spec say(standard_io | standard_error, iodata()) -> ok.

@@ -20,11 +20,12 @@
 -spec compile(project()) -> supervisorring_build:result().
 compile(#{options := Options} = Project) ->
     supervisorring_build:attempt(fun() ->
-        case supervisorring_sources:select(Options) of
-            {[], _Spare} ->
+        %% Only C++ can define workers, so C files alone belong to something else, such as a NIF.
+        case lists:all(fun supervisorring_sources:is_c/1, supervisorring_sources:select(Options)) of
+            true ->
                 clean(Project),
                 without_sources(lists:keymember(sources, 1, lists:flatten([Options])));
-            _ ->
+            false ->
                 Link = fun(Sources, Tools) -> link(Sources, Tools, Project) end,
                 supervisorring_objects:build(Project, Link)
         end

@@ -9,32 +9,23 @@
 %% These headers change only with the system or the package, and are too many to read in each build.
 -define(NOT_WATCHED,
         "^/usr/(include|bin|lib/gcc|lib/llvm[^/]*)/|/prebuilt/include/boost/|\\.sdk/usr/include/").
-%% A linker's words for a missing symbol of C. Those of C++ and of sanitizers begin with `_'.
--define(MISSING_C_SYMBOL, "undefined (reference to .|symbol: )[A-Za-z]|\"_[A-Za-z]\\w*\", ref").
 
 %% Compiles the application's sources, and passes them to the next stage.
 -spec build(project(), Next :: fun(([binary()], tools()) -> supervisorring_build:result())) ->
           supervisorring_build:result().
 build(#{package := Package, options := Options, objects := Objects} = Project, Next) ->
-    {Sources, Spare} = supervisorring_sources:select(Options),
+    Sources = supervisorring_sources:select(Options),
     Tools = supervisorring_toolchain:new(Package, Options),
-    Commands = [{Source, command(Source, Tools)} || Source <- Sources ++ Spare],
+    Commands = [{Source, command(Source, Tools)} || Source <- Sources],
     supervisorring_compile_commands:write(Commands),
     _ = maps:get(force, Project) andalso file:del_dir_r(Objects),
 
-    supervisorring_build:then(compile(Sources, Tools, Project), fun() ->
-        case Spare =/= [] andalso lacks_c_symbol(Sources, Tools, Project) of
-            true ->
-                Advice = "; if the workers do not need it, list their files in the option sources",
-                supervisorring_build:then(compile(Spare, Advice, Tools, Project),
-                                          fun() -> Next(Sources ++ Spare, Tools) end);
-            false ->
-                Next(Sources, Tools)
-        end
-    end).
+    supervisorring_build:then(compile(Sources, Tools, Project), fun() -> Next(Sources, Tools) end).
 
 -spec compile(Sources :: [binary()], tools(), project()) -> supervisorring_build:result().
-compile(Sources, Tools, Project) -> compile(Sources, "", Tools, Project).
+compile(Sources, Tools, Project) ->
+    Compile = fun(Source) -> compile_one(Source, Tools, Project) end,
+    supervisorring_build:in_parallel(Compile, Sources).
 
 %% A source may be outside of the application's folder.
 -spec file(Source :: binary(), project()) -> Object :: binary().
@@ -49,20 +40,17 @@ prerequisites(Source, Project) ->
     [_Target | Names] = re:split(Text, "(?:\\\\\n|(?<!\\\\)[ \n])+", [trim]),
     [re:replace(Name, "\\\\(?=[ #])|\\$(?=\\$)", "", [global, {return, binary}]) || Name <- Names].
 
-%% `Advice' follows the message of a failure.
--spec compile([binary()], Advice :: string(), tools(), project()) -> supervisorring_build:result().
-compile(Sources, Advice, Tools, Project) ->
-    Compile = fun(Source) -> compile_one(Source, Advice, Tools, Project) end,
-    supervisorring_build:in_parallel(Compile, Sources).
-
--spec compile_one(binary(), string(), tools(), project()) -> supervisorring_build:result().
-compile_one(Source, Advice, Tools, #{tell := Tell} = Project) ->
+-spec compile_one(binary(), tools(), project()) -> supervisorring_build:result().
+compile_one(Source, Tools, #{tell := Tell} = Project) ->
     Object = file(Source, Project),
     Command = command(Source, Tools)
         ++ ["-MD", "-MT", "object", "-MF", rule(Source, Project), "-c", Source, "-o", Object],
 
     Run = fun() ->
         _ = Tell(["Compiling ", Source]),
+        %% A C file may belong to a NIF, or to a library that has its own build.
+        Advice = ["; if the workers do not need it, list their files in the option sources"
+                  || supervisorring_sources:is_c(Source)],
         Explain = fun(_Output) -> [Source, " does not compile", Advice] end,
         Output = supervisorring_build:run(Command, Explain),
         {[File || File <- prerequisites(Source, Project), re:run(File, ?NOT_WATCHED) =:= nomatch],
@@ -82,22 +70,3 @@ command(Source, Tools) ->
 
 -spec rule(Source :: binary(), project()) -> binary().
 rule(Source, Project) -> <<(file(Source, Project))/binary, ".d">>.
-
-%% A trial link tells. Loading the library would not, since ringnode has C libraries of its own.
--spec lacks_c_symbol(Sources :: [binary()], tools(), project()) -> boolean().
-lacks_c_symbol(Sources, Tools, #{objects := Folder} = Project) ->
-    Objects = [file(Source, Project) || Source <- Sources],
-    Inputs = Objects ++ supervisorring_toolchain:linked_files(Tools),
-    Trial = <<Folder/binary, "/trial">>,
-    Command = supervisorring_toolchain:link_command(Tools, Objects)
-        ++ supervisorring_toolchain:undefined_symbols_flags() ++ ["-o", Trial],
-
-    Run = fun() ->
-        {_Status, Output} = supervisorring_command:run(Command),
-        _ = file:delete(Trial),
-        {Inputs, Output}
-    end,
-    {_, Output} = supervisorring_build_step:update(
-                      #{target => Trial, record => <<Trial/binary, ".inputs">>, recipe => Command,
-                        likely_inputs => fun() -> Inputs end, run => Run}),
-    re:run(Output, ?MISSING_C_SYMBOL) =/= nomatch.

@@ -8,13 +8,11 @@
 -define(CPP, [<<".cpp">>, <<".cc">>, <<".cxx">>]).
 -define(C, <<".c">>).
 
-%% `Spare' is compiled only if the others need it. Release 0.8 ignored C files, so they may belong
-%% to a NIF, or to a library that has its own build.
--spec select(Options :: term()) -> {Sources :: [binary()], Spare :: [binary()]}.
+-spec select(Options :: term()) -> Sources :: [binary()].
 select(Options) ->
     case [Value || is_list(Options), {sources, Value} <- Options] of
-        [] -> lists:partition(fun(File) -> not is_c(File) end, sources("c_src"));
-        Values -> {matching(patterns(lists:last(Values)), "the option sources"), []}
+        [] -> sources("c_src");
+        Values -> matching(patterns(lists:last(Values)), "the option sources")
     end.
 
 %% Each pattern is a file, a folder or a wildcard, and must match a source.

@@ -2,7 +2,7 @@
 %% environment and of the project can override them.
 -module(supervisorring_toolchain).
 
--export([new/2, compile_command/1, c_command/1, link_command/2, undefined_symbols_flags/0]).
+-export([new/2, compile_command/1, c_command/1, link_command/2]).
 -export([linked_files/1, stamp/1, has_sanitizer/1, sanitizer_runtime/1, fail/1, checked/2]).
 
 -record(tools, {compiler :: [binary(), ...],
@@ -60,14 +60,6 @@ link_command(#tools{compiler = Compiler, cxxflags = CxxFlags, ldflags = LdFlags}
                   false -> "-Wl,--exclude-libs,ALL"
               end,
     Compiler ++ ["-shared", "-pthread", Symbols] ++ CxxFlags ++ Objects ++ LdFlags.
-
-%% With these, the linker names each symbol that stays undefined.
--spec undefined_symbols_flags() -> [string()].
-undefined_symbols_flags() ->
-    case is_macos() of
-        true -> ["-Wl,-undefined,error"];
-        false -> ["-Wl,-z,defs,--warn-unresolved-symbols,--no-demangle"]
-    end.
 
 %% Returns the project's own files that the link may read.
 -spec linked_files(t()) -> [binary()].

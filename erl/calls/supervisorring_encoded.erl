@@ -2,8 +2,8 @@
 %% the two copies the terms then, and a typed handler reads the bytes.
 %% cnode/worker/child/encoded_call.h is the other side.
 %%
-%% A child in Erlang or on a member of 0.8 would not know the form, so the location cache has to
-%% have heard that this instance does.
+%% A child in Erlang would not know the form, so the location cache has to have heard that this
+%% instance does.
 -module(supervisorring_encoded).
 
 -export([request/3, outcome/1]).

@@ -385,7 +385,7 @@ handle_info(sweep, State) ->
 handle_info(_Late, State) ->
     {noreply, State}.
 
-%% A C node answers for all its children, and a gate for those in C++. A member of 0.8 is silent.
+%% A C node answers for all its children, and a gate for those in C++.
 ask_encoded(#place{key = Key, pid = Pid, lender = Lender}) ->
     true = ets:update_element(?PLACES, Key, {#place.encoded, asked}),
     Question = {ask_encoded, self(), {Key, Pid}},

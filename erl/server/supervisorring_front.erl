@@ -553,7 +553,7 @@ keep_rows_of_candidate(_Edits, Ledger, Host) ->
         false -> Ledger
     end.
 
-%% In release 0.4 this write stored the initial state, and so started the timers of init/1.
+%% A blank write stores no state, and so starts no timer of init/1.
 watch_blank(true, Server) ->
     warn_of_held_posts(Server),
     supervisorring_idleness:await_erasure();

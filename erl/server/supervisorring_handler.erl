@@ -295,9 +295,9 @@ wait(Ms, Left, Timeout, #handler{module = Module, child = Child} = Handler) ->
 timeout_message({timer, _Deadline, Message}) -> Message;
 timeout_message(_Ms) -> timeout.
 
-%% A plain message has no known sender. Tests written for 0.6 rely on its running for the last
-%% caller, whose request has usually caused it. They do so for a cast by pid too. But one from
-%% another node looks the same, and would run in the trace of that caller.
+%% A plain message has no known sender. It runs for the last caller, whose request has usually
+%% caused it, so that it finds the mocks of that test. So does a cast by pid. But one from another
+%% node looks the same, and would run in the trace of that caller.
 begin_job({saved, _}, Callers, Handler) ->
     work_for(Callers, Handler),
     Handler;

@@ -29,20 +29,10 @@ can_load(Module, Version) ->
 -spec load(module(), Version :: pos_integer(), Saved :: term()) -> term().
 load(Module, Version, Saved) -> supervisorring_structs:complete(current(Module, Version, Saved)).
 
-%% Release 0.4 added no defaults, so an activate/2 that was written for it may look for the gaps.
 -spec load_for_activation(module(), Version :: pos_integer(), Saved :: term()) -> term().
 load_for_activation(Module, Version, Saved) ->
     _ = supervisorring_code:is_server(Module) orelse error(undef),
-
-    {Loaded, Added} = supervisorring_structs:complete_and_list(current(Module, Version, Saved)),
-    _ = [supervisorring_once:log({new_fields, Module, Struct, Fields}, warning,
-                                 "a saved ~tp lacks the fields ~0tp, which get their defaults "
-                                 "before activate/2 of ~tp runs, so Map.put_new/3 there does not "
-                                 "set them. If the defaults are not right for old states, raise "
-                                 "the version and set the fields in upgrade/2.",
-                                 [Struct, Fields, Module])
-         || {Struct, Fields} <- Added, supervisorring_code:exports(Module, activate, 2)],
-    Loaded.
+    load(Module, Version, Saved).
 
 current(Module, Version, Saved) ->
     case version(Module) =/= Version andalso supervisorring_code:exports(Module, upgrade, 2) of

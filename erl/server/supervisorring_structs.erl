@@ -2,41 +2,31 @@
 %% and compiles its regular expressions again.
 -module(supervisorring_structs).
 
--export([complete/1, complete_and_list/1]).
+-export([complete/1]).
 
 -spec complete(term()) -> term().
-complete(Term) -> element(1, complete_and_list(Term)).
-
-%% Also returns the fields that were added, by the module of their struct.
--spec complete_and_list(term()) -> {term(), [{module(), Fields :: [atom(), ...]}]}.
-complete_and_list(Term) ->
-    {Gaps, Defaults} = survey(Term, {#{}, #{}}),
+complete(Term) ->
+    {HasGaps, Defaults} = survey(Term, {false, #{}}),
     Usable = case Defaults of
                  #{'Elixir.Regex' := _} -> supervisorring_patterns:recompile(Term);
                  _ -> Term
              end,
 
-    case map_size(Gaps) of
-        0 -> {Usable, []};
-        _ -> {fill(Usable, Defaults), maps:to_list(Gaps)}
+    case HasGaps of
+        false -> Usable;
+        true -> fill(Usable, Defaults)
     end.
 
 %% Each module is asked once, since the code server searches all folders for a missing one.
-survey(#{'__struct__' := Module} = Struct, {Gaps, Defaults})
+survey(#{'__struct__' := Module} = Struct, {HasGaps, Defaults})
   when is_atom(Module), not is_map_key(Module, Defaults) ->
-    survey(Struct, {Gaps, Defaults#{Module => defaults(Module)}});
-survey(#{} = Map, {Gaps, Defaults}) ->
-    Found = {note_gaps(Map, with_defaults(Map, Defaults), Gaps), Defaults},
+    survey(Struct, {HasGaps, Defaults#{Module => defaults(Module)}});
+survey(#{} = Map, {HasGaps, Defaults}) ->
+    Found = {HasGaps orelse map_size(with_defaults(Map, Defaults)) > map_size(Map), Defaults},
     survey(maps:values(Map), survey(maps:keys(Map), Found));
 survey([Head | Tail], Found) -> survey(Tail, survey(Head, Found));
 survey(Tuple, Found) when is_tuple(Tuple) -> survey(tuple_to_list(Tuple), Found);
 survey(_Leaf, Found) -> Found.
-
-note_gaps(Map, Whole, Gaps) when map_size(Whole) =:= map_size(Map) ->
-    Gaps;
-note_gaps(#{'__struct__' := Module} = Struct, Whole, Gaps) ->
-    Fields = maps:keys(Whole) -- maps:keys(Struct),
-    Gaps#{Module => lists:usort(Fields ++ maps:get(Module, Gaps, []))}.
 
 defaults(Module) ->
     try

@@ -55,7 +55,6 @@ visit(Pid, Seen) ->
         false -> Seen#{Pid => []}
     end.
 
-%% Release 0.8 lacks both functions.
 -spec follow_on(node(), [pid()], seen()) -> seen().
 follow_on(Node, Pids, Seen) ->
     Ask = fun(Module, Function, Args) ->

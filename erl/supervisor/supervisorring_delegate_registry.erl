@@ -65,7 +65,7 @@ local(Key) -> [Pid || {_, Pid} <- ets:lookup(?MODULE, Key)].
 known(Key) ->
     lists:uniq(local(Key) ++ [Pid || Scope <- scopes(), Pid <- pg:get_members(Scope, Key)]).
 
-%% Asks all members at once. C nodes and earlier releases answer with an error.
+%% Asks all members at once. C nodes and legacy nodes answer with an error.
 -spec search(key()) -> [pid()].
 search(Key) ->
     Up = [Node || Node <- nodes(), supervisorring_liveness:status(Node) =:= up],

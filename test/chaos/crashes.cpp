@@ -71,18 +71,11 @@ struct Risky : Actor<Risky, Count> {
 SR_HANDLERS(Risky, get, increment, fault, fault_in_offload, fault_in_thread, fault_by_timer,
             post_fault);
 
-// It is a template so that it compiles for 0.8, which lacks the option.
-template <class Options = WorkerOptions>
-Options own_process() {
-  if constexpr (kWorkersAbi >= 8) return {.own_process = true};
-  else return {};
-}
-
 SUPERVISORRING_WORKERS(registry) {
   const char* const variable = std::getenv("CHAOS_CLASS");  // NOLINT(concurrency-mt-unsafe)
   const std::string_view layout = variable != nullptr ? variable : "shared";
 
   registry.add<Risky>("sound");
-  registry.add<Risky>("risky", layout == "own_process" ? own_process() : WorkerOptions{});
+  registry.add<Risky>("risky", {.own_process = layout == "own_process"});
   if (layout == "c_node") registry.add<Risky>("Elixir.Page");
 }

@@ -16,6 +16,6 @@ missing=$(comm -23 <(nm --demangle "$1" | sed -nE 's/^\w+ T //p' | sort -u) <(sy
   grep -vxE "$internal" || true)
 [ -z "$missing" ] || { echo "exports.cmake lacks: $missing"; exit 1; }
 
-foreign='boost|spdlog|fmt::|nlohmann|prometheus|CLI::|sqlite3_|^ei_|XXH|supervisorring::Driver'
+foreign='boost|spdlog|fmt::|nlohmann|CLI::|sqlite3_|^ei_|XXH|supervisorring::Driver'
 symbols -D "$1" | grep -c '^supervisorring::Term::'
 ! symbols -D "$1" | grep -E "$foreign"

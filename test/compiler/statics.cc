@@ -79,7 +79,7 @@ struct OwnLocal : Actor<OwnLocal, OwnLocalState> {
 SR_HANDLERS(OwnLocal, get);
 }  // namespace
 
-// A program of 0.8 had to bring its own order and hash of a Pid.
+// A program may bring its own order and hash of a Pid.
 namespace supervisorring {
 bool operator<(const Pid& a, const Pid& b) { return a.term().pid_id() < b.term().pid_id(); }
 }  // namespace supervisorring

@@ -183,16 +183,12 @@ defmodule WorkersTest do
     assert Path.wildcard("_build/dev/lib/flags/priv/workers/*") == []
   end
 
-  # Release 0.8 built a project with any C files, which it ignored.
   defp c_files(set) do
     options = [cxxflags: ~w(-O0 -isystem c_src/vendor)]
     set.(inspect(options))
     write("c_src/nif.c", "#include <erl_nif_is_elsewhere.h>")
     write("c_src/vendor/sum.h", "#define FEE 1")
     write("c_src/vendor/sum.c", "#include <sum.h>\nint sum(int new) { return new + FEE; }")
-    write("c_src/value.cpp", "int value() { return 1; }")
-    assert compiled(run("mix compile")) == ["c_src/class.cpp", "c_src/value.cpp"]
-
     write("c_src/value.cpp", ~s[extern "C" int sum(int);\nint value() { return sum(1); }])
     assert run("! mix compile") =~ ~r/nif.c does not compile; .* the option sources/
     set.(inspect([sources: ["c_src/*.cpp", "c_src/gone"]] ++ options))

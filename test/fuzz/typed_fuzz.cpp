@@ -30,7 +30,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   hold(typed_time(text, kUnit).value_or(kUnit).count() >= 0, "no time is negative");
   hold(intended_path(padded) == intended_path(text), "a path may be padded");
   for (const std::string& item : typed_list({padded})) hold(!item.empty(), "no item is empty");
-  (void)saved_text(text);
   return 0;
 }
 
@@ -39,9 +38,9 @@ static std::vector<std::string> fuzz_seeds() {
           R"({:room, "caf\u00e9\n", 'abc', ~c"x", <<1, 2>>, [a: 1, "b c": nil], -0x1F, 1_000})",
           "%My.Room{id: %{1 => :\"a b\"}}",
           ":Keep_All",
-          "9_223_372_036_854_775_807",
+          "9223372036854775807",
           "1h30m",
-          "\"1.5 s\"",
+          "\"1.5s\"",
           "a@h, b@h c@h",
           "~/data",
           "\xEF\xBB\xBF 5m"};

@@ -44,6 +44,11 @@ TEST(Cookie, WhiteSpaceCountsAsInOtp) {
   EXPECT_EQ(read_cookie_file(temporary.file("cookie", " a secret \n")).value(), " a secret ");
 }
 
+TEST(Cookie, TheVariableIsTakenAsItIs) {
+  EXPECT_EQ(find_cookie({"", " secret\r\n", std::nullopt}).value(), " secret\r\n");
+  EXPECT_FALSE(find_cookie({"", "\xc3\xa9", std::nullopt}));
+}
+
 TEST(Cookie, TheConfigurationDirectoryComesAfterTheHomeDirectory) {
   TemporaryDirectory temporary;
   std::filesystem::create_directories(temporary.path(".config/erlang"));

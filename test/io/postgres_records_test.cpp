@@ -213,14 +213,11 @@ TEST_F(PostgresRecords, EpochsGrowInSpiteOfDamage) {
   EXPECT_GT(draw().epoch, after);
 }
 
-TEST_F(PostgresRecords, AWriteByRevisionZeroIsNoDamage) {
+TEST_F(PostgresRecords, ARowOfRevisionZeroIsNoDamage) {
   write("new");
   draw();
-  two->run({{"select set_config('supervisorring.schema', current_schema(), false)"},
-            {"insert into states values ('name', 'part', 'old') "
-             "on conflict (key, part) do update set state = excluded.state"},
-            {"insert into epochs values ('name', 0) "
-             "on conflict (key) do update set epoch = nextval('next_epoch')"}});
+  two->run({{"update states set state = 'old', checksum = null"},
+            {"update epochs set epoch = nextval('next_epoch'), checksum = null"}});
   EXPECT_EQ(stored().state, Value::of("old"));
   EXPECT_EQ(draw().status, Status::ok);
   write("same");
@@ -338,9 +335,6 @@ TEST_F(PostgresRecords, PollingFindsEachChangeOnceAlsoIfItCommitsLate) {
   two->run({{"commit"}});
   EXPECT_EQ(poll(), 1u);
   EXPECT_EQ(poll(), 0u);
-  two->run({{"select set_config('supervisorring.schema', current_schema(), false)"},
-            {"delete from children where key = 'late'"}});
-  EXPECT_EQ(poll(), 1u);
 }
 
 }  // namespace

@@ -98,16 +98,21 @@ TEST_F(TypedValues, ANewDirectoryWarnsOfTheDefaultOne) {
   EXPECT_NE(start_in("~/new").warning.find("not serve its data in " + former), std::string::npos);
 }
 
-TEST_F(TypedValues, FilesMayComeFromWindows) {
-  const std::string mark(kByteOrderMark);
-  temporary_.file("cookie", mark + "secret\r\n\r\n");
+TEST_F(TypedValues, FilesMayHaveTheLineEndsOfWindows) {
+  temporary_.file("cookie", "secret\r\n\r\n");
   EXPECT_EQ(find_cookie(cookie_sources("~/cookie\r")).value(), "secret");
-  temporary_.file("tls", mark + "[{server, [{certfile, \"a.pem\"}]}, % one\r\n" +
-                             " {client, [{verify, verify_none}]}]. \r\n");
+  temporary_.file("tls",
+                  "[{server, [{certfile, \"a.pem\"}]}, % one\r\n"
+                  " {client, [{verify, verify_none}]}]. \r\n");
   EXPECT_TRUE(read_tls_options(" ~/tls"));
-  const std::string wide = temporary_.file("wide", std::string("\xFF\xFEx\0", 4));
-  EXPECT_TRUE(read_cookie_file(wide).error().ends_with("save it as UTF-8"));
-  EXPECT_TRUE(read_tls_options(wide).error().ends_with("save it as UTF-8"));
+}
+
+TEST_F(TypedValues, AFileWithAByteOrderMarkIsRefusedAsInOtp) {
+  for (const std::string& text : Texts{"\xEF\xBB\xBFx", std::string("\xFF\xFEx\0", 4)}) {
+    const std::string file = temporary_.file("marked", text);
+    EXPECT_NE(read_cookie_file(file).error().find("byte order mark"), std::string::npos);
+    EXPECT_NE(read_tls_options(file).error().find("byte order mark"), std::string::npos);
+  }
 }
 
 }  // namespace

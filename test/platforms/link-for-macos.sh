@@ -11,7 +11,7 @@ CONDA_OVERRIDE_OSX=14.0 .ci/conda-install "$build/libraries" bin/erl --platform 
   openssl libsqlite erlang libcxx
 # Only the headers of these are used, so their platform does not matter.
 .ci/conda-install "$build/headers" include/xxhash.h \
-  libboost-devel spdlog cli11 nlohmann_json xxhash prometheus-cpp libpq
+  libboost-devel spdlog cli11 nlohmann_json xxhash libpq
 
 # The linker of zig lacks some of Apple's flags, so LLVM's takes its place.
 scripts/setup clang-22 lld-22

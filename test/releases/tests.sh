@@ -94,7 +94,7 @@ judge() {
     return
   fi
   failed=$(sed -nE 's/^FAILED: (\w+:\w+)$/\1/p; s/^ +[0-9]+\) //p' "$log")
-  listed=$(sed -nE 's/^([^#].*) \| (corrected|time|text) \| .+/\1/p' \
+  listed=$(sed -nE 's/^([^#].*) \| (corrected|time|text|step) \| .+/\1/p' \
     "$root/test/releases/differences.txt")
   if [ -n "$failed" ] && ! grep -qvxF -e "$listed" <<<"$failed"; then
     echo "$1: passed, except as listed: ${failed//$'\n'/, }"

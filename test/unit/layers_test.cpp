@@ -89,8 +89,8 @@ TEST(Layers, IncludeOnlyWhatTheyMayUse) {
 
 TEST(Layers, OnlyTheProgramAndTheDatabaseDriversDoIo) {
   const Names drivers{"program/", "storage/sqlite/", "storage/libpq/", "otp/util/file_descriptor"};
-  const Names outside{"boost/",   "spdlog/", "CLI/",       "ei.h",      "sys/", "unistd.h",
-                      "netinet/", "fstream", "filesystem", "sqlite3.h", "libpq"};
+  const Names outside{"boost/asio", "boost/beast", "spdlog/", "CLI/",       "ei.h",      "sys/",
+                      "unistd.h",   "netinet/",    "fstream", "filesystem", "sqlite3.h", "libpq"};
   const Names threads{"thread", "mutex", "condition_variable", "future"};
   for (const auto& [file, headers] : includes()) {
     if (starts_with_any(file, drivers)) continue;

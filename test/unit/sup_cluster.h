@@ -154,10 +154,9 @@ class SupCluster : public testing::Test {
   }
   // A BEAM whose supervisors have not started: it owns a share of all children.
   void add_beam_without_supervisors(const std::string& name) {
-    add_peer(
-        name,
-        "#{setting => none, cluster => {0, unfounded}, kind => beam, format => 25, supervisors "
-        "=> []}");
+    add_peer(name,
+             "#{setting => none, release => {0, 10}, kind => beam, format => 25, supervisors "
+             "=> []}");
   }
   void set_ring(const std::string& on, const std::vector<std::string>& up, bool settled = true,
                 bool leaving = false) {

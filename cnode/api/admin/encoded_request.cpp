@@ -50,7 +50,7 @@ void ask_about_id(ProcessContext& context, const IdQuestion& question, Duration 
     if (answer.value == tuple(atom("erpc"), atom("timeout"))) return then(own, atom("timeout"));
     const Result<Term> reply = decode_whole(answer.value.is_binary() ? answer.value.bytes() : "");
     if (reply) then(own, *reply);
-    else ask_plainly(own);  // That member is of an older release, or serves only its operators.
+    else ask_plainly(own);  // That member is a legacy node, or serves only its operators.
   };
   context.erpc(question.node, atom("supervisorring"), atom(kAskEncoded),
                encode_request(kCallSupervisor, {question.supervisor, request}), timeout, answered);

@@ -1,6 +1,7 @@
 #include "api/admin/explain.h"
 
 #include <algorithm>
+#include <boost/algorithm/hex.hpp>
 #include <iterator>
 #include <unordered_set>
 
@@ -20,9 +21,8 @@ constexpr Duration kLoadTimeout = std::chrono::seconds(2);
 Term error_text(const std::string& text) { return tuple(atom("error"), Term::binary(text)); }
 
 Term hex(const Digest& digest) {
-  static constexpr char kDigits[] = "0123456789abcdef";
   std::string text;
-  for (const unsigned char byte : digest) text += {kDigits[byte >> 4], kDigits[byte & 15]};
+  boost::algorithm::hex_lower(digest, std::back_inserter(text));
   return Term::binary(text);
 }
 

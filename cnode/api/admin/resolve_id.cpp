@@ -214,22 +214,14 @@ Term id_or_error(const Term& answer, const std::string& text) {
 void define_resolve_id(Node& node, const ChildFaults& faults, const UnownedData& unowned,
                        OwnerResolver& resolver, const StoreProxy& proxy) {
   const IdSources sources{proxy.supervisors, proxy.stores, faults, unowned, resolver};
-  const auto define = [&](const char* name, Term (*shape)(const Term&, const std::string&)) {
-    const auto search = [sources, shape](ProcessContext& context,
-                                         const std::vector<Term>& arguments, const RpcDone& done) {
-      if (!arguments[1].is_binary()) return done(RpcError{atom("error"), atom("badarg")});
-      const std::string text(arguments[1].bytes());
-      const auto answer = [=](const Term& result) { done(shape(result, text)); };
-      if (!context.spawn(std::make_unique<IdSearch>(sources, arguments[0], text, answer), {}))
-        done(error_answer(binary("the node has too many processes")));
-    };
-    node.define_function("supervisorring", name, 2, proxy.or_else(name, search));
+  const auto search = [sources](ProcessContext& context, const std::vector<Term>& arguments,
+                                const RpcDone& done) {
+    if (!arguments[1].is_binary()) return done(RpcError{atom("error"), atom("badarg")});
+    const std::string text(arguments[1].bytes());
+    if (!context.spawn(std::make_unique<IdSearch>(sources, arguments[0], text, done), {}))
+      done(error_answer(binary("the node has too many processes")));
   };
-  define("find_id", [](const Term& answer, const std::string&) { return answer; });
-  define("identify", [](const Term& answer, const std::string&) {
-    return answer[0].is_atom("absent") ? tuple(atom("unlisted"), answer[1]) : answer;
-  });
-  define("resolve_id", id_or_error);
+  node.define_function("supervisorring", "find_id", 2, proxy.or_else("find_id", search));
 }
 
 }  // namespace supervisorring

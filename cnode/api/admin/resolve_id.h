@@ -11,9 +11,6 @@
 //   {unlisted, Guess}      This member knows no such child or supervisor, but another one may.
 //   {unavailable, Guess}   The store does not answer.
 //   {error, Text}          The text fits several ids.
-//
-// The commands of earlier releases ask identify/2, which says `unlisted` for `absent`, or
-// resolve_id/2, which answers as id_or_error() does.
 #pragma once
 
 #include "api/data/store_proxy.h"

@@ -197,7 +197,6 @@ struct PageImport {
   std::vector<BackupRecord> records;
   Imports::Overwrite overwrite;
   RpcDone done;
-  bool is_paused;  // The command of release 0.4 does not ask for that.
   bool lists_skipped = false;
   std::size_t next = 0;
   std::vector<Term> skipped = {};  // their positions
@@ -210,7 +209,6 @@ void import_rest(ProcessContext& context, const BackupParts& parts,
       slice.first(std::min(slice.size(), parts.stores.store.imports().max_records_per_import()));
   const auto first = static_cast<std::int64_t>(page->next);
   page->next += slice.size();
-  if (!page->is_paused) parts.dispatcher.restoring(context, slice);
   const auto imported = [parts, page, first](ProcessContext& in, const StoreResult& result) {
     if (!result) return page->done(result.to_term());
     const Term& positions = result.value();
@@ -236,7 +234,7 @@ void import_records(ProcessContext& context, BackupSteps& steps, const Term& req
     records.push_back(std::move(record).value());
   }
   PageImport page{std::move(records), Imports::Overwrite{overwrite.is_atom("true")}, done,
-                  parts.pause.is_set(), request.is_tagged("import_listing", 3)};
+                  request.is_tagged("import_listing", 3)};
   import_rest(context, parts, std::make_shared<PageImport>(std::move(page)));
 }
 
@@ -267,7 +265,7 @@ void import_rows(ProcessContext& context, const BackupParts& parts, const Term& 
 void erase_states(ProcessContext& context, const BackupParts& parts, const Term& keys,
                   const RpcDone& done) {
   if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
-  PageImport page{{}, Imports::Overwrite::yes, done, true};
+  PageImport page{{}, Imports::Overwrite::yes, done};
   for (const Term& key : keys.elements()) {
     if (!stored_key(key)) return done(not_done("expected a key, got " + to_text(key, 200)));
     const Term &supervisor = key[0], &id = key[1], part = key.is_tuple(3) ? key[2] : Term();

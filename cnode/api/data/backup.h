@@ -28,7 +28,8 @@
 //
 // storage/interface/backup_record.h has the formats of a Record. All states come first. Any answer
 // may be {error, Text}. `snapshot`, `begin_import`, `restore` and `delete_all` may answer
-// {wait, Text}, and can then be repeated.
+// {wait, Text}, and can then be repeated. Timers and messages are imported only between
+// {restore, pause} and {restore, resume}, since one could create a target that a later page has.
 #pragma once
 
 #include "cluster/gossip/ring_view.h"

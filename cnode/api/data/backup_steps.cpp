@@ -149,7 +149,7 @@ std::optional<Result<bool>> BackupSteps::handle(ProcessContext& context, const T
     return Result<bool>(true);
   }
   if (!body.is_tagged("backup_step", 4)) return std::nullopt;
-  // Release 0.8 also asks the members of other clusters.
+  // The sender may not know yet that this member belongs to another cluster.
   if (parts_.views.kinship_of(node) == Kinship::foreign) return Result<bool>(true);
   const auto* const name = std::ranges::find_if(
       kBackupStepNames, [&](const char* each) { return body[2].is_atom(each); });

@@ -8,10 +8,6 @@
 namespace supervisorring {
 namespace {
 
-using prometheus::ClientMetric;
-using prometheus::MetricFamily;
-using prometheus::MetricType;
-
 std::string number(double value) {
   if (std::isinf(value)) return value > 0 ? "+Inf" : "-Inf";
   std::array<char, 32> text{};
@@ -31,23 +27,22 @@ std::string quoted(const std::string& value) {
 }
 
 // `within`: of a histogram's bucket, its upper bound.
-std::string line(const std::string& name, const ClientMetric& metric, const std::string& value,
+std::string line(const std::string& name, const Metric& metric, const std::string& value,
                  const std::string& within = "") {
   std::string labels;
-  for (const ClientMetric::Label& each : metric.label)
+  for (const Metric::Label& each : metric.labels)
     labels += (labels.empty() ? "" : ",") + each.name + "=" + quoted(each.value);
   if (!within.empty()) labels += (labels.empty() ? "" : ",") + ("le=" + quoted(within));
   return name + (labels.empty() ? "" : "{" + labels + "}") + " " + value + "\n";
 }
 
-std::string lines_of(const std::string& name, const ClientMetric& metric) {
-  const ClientMetric::Histogram& all = metric.histogram;
-  const std::string count = std::to_string(all.sample_count);
+std::string lines_of(const std::string& name, const Metric& metric) {
+  const std::string count = number(metric.value);
   std::string text =
-      line(name + "_count", metric, count) + line(name + "_sum", metric, number(all.sample_sum));
-  for (const ClientMetric::Bucket& bucket : all.bucket)
-    text += line(name + "_bucket", metric, std::to_string(bucket.cumulative_count),
-                 number(bucket.upper_bound));
+      line(name + "_count", metric, count) + line(name + "_sum", metric, number(metric.sum));
+  for (const Metric::Bucket& bucket : metric.buckets)
+    text +=
+        line(name + "_bucket", metric, number(bucket.cumulative_count), number(bucket.upper_bound));
   return text + line(name + "_bucket", metric, count, "+Inf");
 }
 
@@ -56,18 +51,16 @@ std::string lines_of(const std::string& name, const ClientMetric& metric) {
 std::string exposition(const std::vector<MetricFamily>& families) {
   std::string text;
   for (const auto& [name, help, type, metrics] : families) {
-    const char* const kind = type == MetricType::Histogram ? "histogram"
-                             : type == MetricType::Counter ? "counter"
+    const char* const kind = type == MetricType::histogram ? "histogram"
+                             : type == MetricType::counter ? "counter"
                                                            : "gauge";
     text += "# HELP " + name + " " + help + "\n# TYPE " + name + " " + kind + "\n";
     // Labels that are cut short can be equal, and Prometheus refuses a repeated series.
     std::unordered_set<std::string> series;
-    for (const ClientMetric& each : metrics) {
+    for (const Metric& each : metrics) {
       if (!series.insert(line(name, each, "")).second) continue;
-      if (type == MetricType::Histogram) text += lines_of(name, each);
-      else
-        text += line(name, each,
-                     number(type == MetricType::Counter ? each.counter.value : each.gauge.value));
+      if (type == MetricType::histogram) text += lines_of(name, each);
+      else text += line(name, each, number(each.value));
     }
   }
   return text;

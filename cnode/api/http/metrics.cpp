@@ -11,10 +11,7 @@
 namespace supervisorring {
 namespace {
 
-using prometheus::ClientMetric;
-using prometheus::MetricFamily;
-using prometheus::MetricType;
-using Labels = std::vector<ClientMetric::Label>;
+using Labels = std::vector<Metric::Label>;
 
 double number(const Term& map, const char* key) {
   const Term* const value = map.find(atom(key));
@@ -23,14 +20,6 @@ double number(const Term& map, const char* key) {
   if (value->is_list()) return static_cast<double>(value->size());
   if (value->is_map()) return number(*value, "count");
   return value->is_real() ? value->to_double() : static_cast<double>(value->as_int64().value_or(0));
-}
-
-ClientMetric metric(Labels labels, MetricType type, double value) {
-  ClientMetric one;
-  one.label = std::move(labels);
-  if (type == MetricType::Counter) one.counter.value = value;
-  else one.gauge.value = value;
-  return one;
 }
 
 struct OfNode {
@@ -94,31 +83,27 @@ constexpr OfNode kLinks[] = {
     {"waiting", "erlang_vm_dist_send_pend_bytes", "Of those, the ones it has not taken yet"}};
 
 // `durations`: as status.h has them.
-ClientMetric histogram(Labels labels, const Term& durations) {
-  ClientMetric one;
-  one.label = std::move(labels);
-  one.histogram.sample_count = static_cast<std::uint64_t>(number(durations, "count"));
-  one.histogram.sample_sum = number(durations, "seconds");
+Metric histogram(Labels labels, const Term& durations) {
+  Metric one{std::move(labels), number(durations, "count"), number(durations, "seconds")};
   if (const Term* const within = durations.find(atom("within")))
     for (const Term& bound : within->elements())
-      one.histogram.bucket.push_back({static_cast<std::uint64_t>(bound[1].to_int64()),
-                                      static_cast<double>(bound[0].to_int64()) / 1e6});
+      one.buckets.push_back({.upper_bound = static_cast<double>(bound[0].to_int64()) / 1e6,
+                             .cumulative_count = static_cast<double>(bound[1].to_int64())});
   return one;
 }
 
 // A reason is cut short, since the pids in it would make a new series at each attempt.
-ClientMetric next_attempt(ClientMetric::Label supervisor, const Term& failure) {
+Metric next_attempt(Metric::Label supervisor, const Term& failure) {
   const Term* reason = &failure.at("reason");
   while (reason->is_tuple() && reason->size() > 0) reason = &(*reason)[0];
   if (const Term* const name = reason->is_map() ? reason->find("__struct__") : nullptr)
     reason = name;
   const auto ms = failure.at("next_attempt_ms").as_int64();
-  return metric({std::move(supervisor),
+  return Metric{{std::move(supervisor),
                  {"id", to_text(failure.at("id"), 100)},
                  {"state", text_of(failure.at("state"))},
                  {"reason", reason->is_atom() || !ms ? text_of(*reason) : "other"}},
-                MetricType::Gauge,
-                ms ? static_cast<double>(*ms) / 1e3 : std::numeric_limits<double>::infinity());
+                ms ? static_cast<double>(*ms) / 1e3 : std::numeric_limits<double>::infinity()};
 }
 
 constexpr OfNode kOfServers[] = {
@@ -140,17 +125,17 @@ constexpr OfNode kOfServers[] = {
 
 MetricFamily server_family(const OfNode& figure, std::span<const Term> supervisors) {
   const std::string_view name = figure.name;
-  const MetricType type = name.ends_with("_total")     ? MetricType::Counter
-                          : name.ends_with("_seconds") ? MetricType::Histogram
-                                                       : MetricType::Gauge;
+  const MetricType type = name.ends_with("_total")     ? MetricType::counter
+                          : name.ends_with("_seconds") ? MetricType::histogram
+                                                       : MetricType::gauge;
   MetricFamily family{figure.name, figure.help, type, {}};
   for (const Term& sup : supervisors) {
     const Term* const servers = sup.find("servers");
     if (servers == nullptr || !servers->is_map() || !servers->find(figure.key)) continue;
     const Labels labels{{"supervisor", std::string(sup.at("name").atom_name())}};
-    family.metric.push_back(type == MetricType::Histogram
-                                ? histogram(labels, servers->at(figure.key))
-                                : metric(labels, type, number(*servers, figure.key)));
+    family.metrics.push_back(type == MetricType::histogram
+                                 ? histogram(labels, servers->at(figure.key))
+                                 : Metric{labels, number(*servers, figure.key)});
   }
   return family;
 }
@@ -159,32 +144,32 @@ MetricFamily server_family(const OfNode& figure, std::span<const Term> superviso
 MetricFamily failure_family(std::span<const Term> supervisors) {
   MetricFamily family{"supervisorring_server_failure_info",
                       "Some failing servers and their reason",
-                      MetricType::Gauge,
+                      MetricType::gauge,
                       {}};
   for (const Term& sup : supervisors) {
     const Term* const servers = sup.find("servers");
     if (servers == nullptr || !servers->is_map() || !servers->find("failures")) continue;
     for (const Term& failure : servers->at("failures").elements())
-      family.metric.push_back(
-          metric({{"supervisor", text_of(sup.at("name"))},
+      family.metrics.push_back(
+          Metric{{{"supervisor", text_of(sup.at("name"))},
                   {"text", std::string(without_what(failure.at("text").bytes()))}},
-                 MetricType::Gauge, 1));
+                 1});
   }
   return family;
 }
 
 std::vector<MetricFamily> health_families(const Health& health) {
-  const MetricType gauge = MetricType::Gauge;
+  const MetricType gauge = MetricType::gauge;
   MetricFamily verdict{"supervisorring_health", "1 for the node's current verdict", gauge, {}};
   for (const HealthLevel level : {HealthLevel::ok, HealthLevel::degraded, HealthLevel::not_serving})
-    verdict.metric.push_back(
-        metric({{"verdict", name_of(level)}}, gauge, level == health.verdict() ? 1 : 0));
+    verdict.metrics.push_back(
+        Metric{{{"verdict", name_of(level)}}, level == health.verdict() ? 1.0 : 0.0});
   MetricFamily causes{"supervisorring_health_problem", "1 for each current problem", gauge, {}};
   std::set<std::string_view> seen;
   for (const HealthProblem& problem : health.problems)
     if (seen.insert(problem.cause).second)
-      causes.metric.push_back(
-          metric({{"cause", problem.cause}, {"level", name_of(problem.level)}}, gauge, 1));
+      causes.metrics.push_back(
+          Metric{{{"cause", problem.cause}, {"level", name_of(problem.level)}}, 1});
   return {verdict, causes};
 }
 
@@ -196,92 +181,90 @@ std::string metrics_text(const Term& status) {
     return families.emplace_back(MetricFamily{name, help, type, {}});
   };
   for (const OfNode& each : kOfNode)
-    add(each.name, each.help, MetricType::Gauge)
-        .metric.push_back(metric({}, MetricType::Gauge, number(status, each.key)));
+    add(each.name, each.help, MetricType::gauge)
+        .metrics.push_back(Metric{{}, number(status, each.key)});
   const Term* const drain = status.find(atom("drain"));
-  add("supervisorring_drained", "1: the node owns no children until undrain", MetricType::Gauge)
-      .metric.push_back(metric({}, MetricType::Gauge, drain ? number(*drain, "self") : 0));
+  add("supervisorring_drained", "1: the node owns no children until undrain", MetricType::gauge)
+      .metrics.push_back(Metric{{}, drain ? number(*drain, "self") : 0});
 
   add("supervisorring_states_dropped_total", "States of children that this node has dropped",
-      MetricType::Counter)
-      .metric.push_back(metric({}, MetricType::Counter, number(status, "states_dropped")));
+      MetricType::counter)
+      .metrics.push_back(Metric{{}, number(status, "states_dropped")});
 
   const Term* const workers = status.find("workers");
   add("supervisorring_worker_crashes_total", "Crashes of the C++ worker processes beside a BEAM",
-      MetricType::Counter)
-      .metric.push_back(metric({}, MetricType::Counter, workers ? number(*workers, "crashes") : 0));
+      MetricType::counter)
+      .metrics.push_back(Metric{{}, workers ? number(*workers, "crashes") : 0});
 
   const Term* const copy = status.find("catching_up");
   const bool copies = copy != nullptr && copy->is_map();
-  add("supervisorring_catching_up", "1: the node lacks data, and is not ready", MetricType::Gauge)
-      .metric.push_back(metric({}, MetricType::Gauge, copies ? 1 : 0));
+  add("supervisorring_catching_up", "1: the node lacks data, and is not ready", MetricType::gauge)
+      .metrics.push_back(Metric{{}, copies ? 1.0 : 0.0});
   for (const OfNode& each : kOfCatchUp)
-    add(each.name, each.help, MetricType::Gauge)
-        .metric.push_back(metric({}, MetricType::Gauge, copies ? number(*copy, each.key) : 0));
+    add(each.name, each.help, MetricType::gauge)
+        .metrics.push_back(Metric{{}, copies ? number(*copy, each.key) : 0});
   const Term* const disk = status.find("disk");
   for (const OfNode& each : kOfDisk)
-    add(each.name, each.help, MetricType::Gauge)
-        .metric.push_back(metric({}, MetricType::Gauge, disk ? number(*disk, each.key) : 0));
+    add(each.name, each.help, MetricType::gauge)
+        .metrics.push_back(Metric{{}, disk ? number(*disk, each.key) : 0});
   for (const OfNode& each : kOfResources) {
-    MetricFamily& family = add(each.name, each.help, MetricType::Gauge);
+    MetricFamily& family = add(each.name, each.help, MetricType::gauge);
     if (const Term* const resources = status.find("resources"))
       for (const auto& [name, usage] : resources->pairs())
-        family.metric.push_back(
-            metric({{"resource", text_of(name)}}, MetricType::Gauge, number(usage, each.key)));
+        family.metrics.push_back(Metric{{{"resource", text_of(name)}}, number(usage, each.key)});
   }
   const Term* const saved = status.find("saved");
   for (const OfNode& each : kOfStore) {
     const bool counts = std::string_view(each.name).ends_with("_total");
-    const MetricType type = counts ? MetricType::Counter : MetricType::Gauge;
+    const MetricType type = counts ? MetricType::counter : MetricType::gauge;
     add(each.name, each.help, type)
-        .metric.push_back(metric({}, type, saved ? number(*saved, each.key) : 0));
+        .metrics.push_back(Metric{{}, saved ? number(*saved, each.key) : 0});
   }
 
   const Term* const all = status.find(atom("supervisors"));
   const auto supervisors = all ? all->elements() : std::span<const Term>();
   const auto name_of = [](const Term& sup) {
     const Term* const name = sup.find(atom("name"));
-    return ClientMetric::Label{"supervisor", name ? std::string(name->atom_name()) : ""};
+    return Metric::Label{"supervisor", name ? std::string(name->atom_name()) : ""};
   };
   MetricFamily& children =
-      add("supervisorring_children", "Children on this node, by state", MetricType::Gauge);
+      add("supervisorring_children", "Children on this node, by state", MetricType::gauge);
   for (const Term& sup : supervisors)
     for (const OfNode& state : kStates)
-      children.metric.push_back(
-          metric({name_of(sup), {"state", state.name}}, MetricType::Gauge, number(sup, state.key)));
+      children.metrics.push_back(
+          Metric{{name_of(sup), {"state", state.name}}, number(sup, state.key)});
   MetricFamily& attempts =
       add("supervisorring_child_next_attempt_seconds",
-          "Time until a child that cannot start is tried again", MetricType::Gauge);
+          "Time until a child that cannot start is tried again", MetricType::gauge);
   for (const Term& sup : supervisors)
     if (const Term* const failures = sup.find("failures"))
       for (const Term& failure : failures->elements())
-        attempts.metric.push_back(next_attempt(name_of(sup), failure));
+        attempts.metrics.push_back(next_attempt(name_of(sup), failure));
   for (const OfNode& each : kHistory) {
-    MetricFamily& family = add(each.name, each.help, MetricType::Counter);
+    MetricFamily& family = add(each.name, each.help, MetricType::counter);
     for (const Term& sup : supervisors)
       if (const Term* const history = sup.find(atom("history")))
-        family.metric.push_back(
-            metric({name_of(sup)}, MetricType::Counter, number(*history, each.key)));
+        family.metrics.push_back(Metric{{name_of(sup)}, number(*history, each.key)});
   }
   for (const OfNode& each : kDurations) {
-    MetricFamily& family = add(each.name, each.help, MetricType::Histogram);
+    MetricFamily& family = add(each.name, each.help, MetricType::histogram);
     for (const Term& sup : supervisors)
       if (const Term* const history = sup.find(atom("history")))
         if (const Term* const durations = history->find(atom(each.key)))
-          family.metric.push_back(histogram({name_of(sup)}, *durations));
+          family.metrics.push_back(histogram({name_of(sup)}, *durations));
   }
   for (const OfNode& each : kOfServers) families.push_back(server_family(each, supervisors));
   families.push_back(failure_family(supervisors));
   MetricFamily& calls = add("supervisorring_call_duration_seconds",
-                            "How long C++ children took for a call", MetricType::Histogram);
+                            "How long C++ children took for a call", MetricType::histogram);
   if (const Term* const durations = status.find(atom("calls")))
-    calls.metric.push_back(histogram({}, *durations));
+    calls.metrics.push_back(histogram({}, *durations));
   for (const OfNode& each : kLinks) {
-    MetricFamily& family = add(each.name, each.help, MetricType::Gauge);
+    MetricFamily& family = add(each.name, each.help, MetricType::gauge);
     if (const Term* const links = status.find(atom("links")))
       for (const auto& [node, link] : links->pairs())
-        family.metric.push_back(metric({{"peer", std::string(node.atom_name())}}, MetricType::Gauge,
-                                       number(link, each.key)));
+        family.metrics.push_back(
+            Metric{{{"peer", std::string(node.atom_name())}}, number(link, each.key)});
   }
   return exposition(families);
 }

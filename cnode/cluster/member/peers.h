@@ -24,11 +24,10 @@ struct PeerInfo {
   bool leaving = false;              // it hands its children over
   Term key;                          // that it was told, see PeerHello
   Term store = {};                   // as Database::name() gives it, or [] for the embedded store
-  // It runs a release before 0.8, and shares only the gossip with this member.
+  // It runs a release before kOldestPeer, and shares only the gossip with this member.
   bool is_outdated = false;
   bool is_heard = false;  // A message has come since LinkWatch last looked.
   std::optional<PartitionPolicy> partitions_setting = {};
-  bool takes_pieces = false;  // of a handoff's state, which release 0.8 does not
 
   // REQUIRES: `hello` is set.
   PartitionPolicy policy() const {

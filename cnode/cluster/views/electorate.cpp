@@ -36,7 +36,7 @@ bool Electorate::is(const Term& node, Kind kind) const {
 NodeSet Electorate::beams_among(const NodeSet& nodes) const {
   NodeSet beams;
   for (const Term& node : nodes) {
-    if (is(node, Kind::earlier_release) || mutated(Mutation::equal_votes)) return {};
+    if (is(node, Kind::under_keep_all) || mutated(Mutation::equal_votes)) return {};
     if (is(node, Kind::beam)) beams.insert(beams.end(), node);
   }
   return beams;

@@ -27,7 +27,7 @@ class Electorate {
   enum class Kind : std::uint8_t {
     beam,
     c_node,
-    earlier_release,  // It expects every member to vote, and is not ready without a vote.
+    under_keep_all,  // It has not changed to `quorum` yet, and has announced no size.
   };
   struct Member {
     Kind kind;
@@ -42,7 +42,7 @@ class Electorate {
 
   bool knows(const Term& node) const { return members_.contains(node); }
   bool is(const Term& node, Kind) const;
-  // Returns the BEAM members among `nodes`, or none if one of `nodes` runs an earlier release.
+  // Returns the BEAM members among `nodes`, or none if one of `nodes` is under `keep_all`.
   NodeSet beams_among(const NodeSet& nodes) const;
   // Returns the voters of a ring that stores none. A tie goes to the one that has been in the views
   // for longest. All who know `nodes` and `last` get the same result.

@@ -149,7 +149,7 @@ void Views::caught_up() {
     record_.cluster = cluster_of_ring(voters().ring);
     persist();
   }
-  // Release 0.8 has not recorded its bootstraps, so the setting stands for one.
+  // The files of release 0.8 do not record a bootstrap, so the setting stands for one.
   if (std::exchange(is_ordered_to_found_, false) || around_.awaits_bootstrap) keep_apart();
   advance();
 }
@@ -568,10 +568,6 @@ ViewScope Views::scope_of(const Proposal& proposal) const {
 
 // ---- the cluster and its operators -----------------------------------------------------------
 
-Term to_short_term(const ClusterClaim& claim) {
-  return tuple(integer(static_cast<std::int64_t>(claim.cluster)), enum_atom(claim.stage, kStages));
-}
-
 Term to_term(const ClusterClaim& claim) {
   return tuple(integer(static_cast<std::int64_t>(claim.cluster)), enum_atom(claim.stage, kStages),
                Term::boolean(claim.is_empty), Term::boolean(claim.has_rival),
@@ -579,14 +575,13 @@ Term to_term(const ClusterClaim& claim) {
 }
 
 ClusterClaim read_cluster_claim(const Term& term) {
-  if (!term.is_tuple(2) && !term.is_tuple(5)) throw BadTerm("expected {Cluster, Stage, ...}");
-  ClusterClaim claim{ClusterId{term[0].to_int64()},
-                     read_enum<ClusterClaim::Stage>(term[1], kStages)};
-  if (term.is_tuple(2)) return claim;
-
-  claim.is_empty = term[2].is_atom("true");
-  claim.has_rival = term[3].is_atom("true");
-  claim.lineage = read_lineage(term[4]);
+  if (!term.is_tuple(5)) throw BadTerm("expected {Cluster, Stage, IsEmpty, HasRival, Lineage}");
+  const auto fields = term.elements();
+  ClusterClaim claim{.cluster = ClusterId{fields[0].to_int64()},
+                     .stage = read_enum<ClusterClaim::Stage>(fields[1], kStages),
+                     .is_empty = fields[2].is_atom("true"),
+                     .has_rival = fields[3].is_atom("true"),
+                     .lineage = read_lineage(fields[4])};
   if (claim.lineage.exists() && claim.lineage.cluster != claim.cluster)
     throw BadTerm("expected the lineage of the claimed cluster");
   return claim;
@@ -636,12 +631,7 @@ void Views::set_cluster(ClusterId cluster) {
 
 // The record goes to the disk with the view.
 void Views::begin_cluster(const NextView& next, const Promises& promises) {
-  const auto cannot_follow = [this](const auto& each) {
-    return around_.without_lineage.contains(each.first);
-  };
-  if (record_.cluster == ClusterId::none || std::ranges::any_of(promises, cannot_follow) ||
-      mutated(Mutation::same_cluster))
-    return;
+  if (record_.cluster == ClusterId::none || mutated(Mutation::same_cluster)) return;
 
   // The clock may be behind, or may not have moved since the last new id.
   const ClusterId after{static_cast<std::int64_t>(record_.cluster) + 1};

@@ -58,8 +58,6 @@ struct ClusterClaim {
   bool operator==(const ClusterClaim&) const = default;
 };
 Term to_term(const ClusterClaim&);
-// Release 0.8 reads only this form, which has the cluster and the stage.
-Term to_short_term(const ClusterClaim&);
 ClusterClaim read_cluster_claim(const Term&);  // throws BadTerm
 
 namespace views {
@@ -90,8 +88,7 @@ struct Surroundings {
   bool awaits_bootstrap = false;
   Electorate electorate;
   Disks disks;
-  NodeSet hidden;           // These are no candidates, even if they answer probes (links.h).
-  NodeSet without_lineage;  // These run release 0.8, and cannot follow to a new cluster id.
+  NodeSet hidden;  // These are no candidates, even if they answer probes (links.h).
 };
 
 // What is particular to this start of the member.

@@ -69,15 +69,12 @@
 // A handoff has no timeout for a start. It gives up only if the members change when calls have been
 // waiting for that start for `migrate_timeout`.
 //
-// **Hooks that are not called.** A public `setup` or `upgrade` with another signature is a compile
-// error. Any other member with the name of a hook or callback may be a helper, so it compiles, and
-// the log says once that it is not called. That applies to a private hook, and to a callback such
-// as `terminate` with the wrong signature. A class with such an `upgrade` refuses older states. The
-// private hooks of a final class cannot be detected, so it loads older states as they are, and the
-// log says which hooks it seems to lack.
+// **Mistyped hooks.** A member that has the name of a hook and could not be called is a compile
+// error, and so is a public callback such as `terminate` with the wrong signature. The compiler
+// cannot see the private hooks of a final class, so keep `setup` and `upgrade` public. Mark
+// callbacks with `override`, which also checks the private and the overloaded ones.
 #pragma once
 
-#include <atomic>
 #include <memory>
 #include <typeinfo>
 
@@ -147,7 +144,6 @@ template <class Self, class State = NoState>
 class Actor : public ActorBase {
  public:
   InitResult init(const Term& argument) override {
-    check_hooks();
     if constexpr (can_call_setup()) {
       using Arguments = typename detail::Signature<decltype(&Self::setup)>::Arguments;
       static_assert(
@@ -215,42 +211,25 @@ class Actor : public ActorBase {
     };
   }
 
-  SR_PER_LIBRARY void check_hooks() {
+  static constexpr void check_hooks() {
+    static_assert(can_call_setup() || !detail::HasSetup<Self>,
+                  "setup must be a member function with at most one parameter, and public");
     static_assert(
-        can_call_setup() || !requires { &Self::setup; },
-        "setup must be a member function with at most one parameter");
-    static_assert(
-        can_call_upgrade() || std::is_same_v<State, NoState> || !requires { &Self::upgrade; },
-        "upgrade must be `State upgrade(std::int64_t version, const Term& old)`");
-    static_assert(!std::is_base_of_v<Activated, Self> || std::is_convertible_v<Self*, Activated*>,
+        can_call_upgrade() || std::is_same_v<State, NoState> || !detail::HasUpgrade<Self>,
+        "upgrade must be `State upgrade(std::int64_t version, const Term& old)`, and public");
+    static_assert(std::is_convertible_v<Self*, Activated*> ||
+                      (!std::is_base_of_v<Activated, Self> &&
+                       (!detail::HasActivate<Self> || detail::has_handler<Self>("activate"))),
                   "activate() needs Activated as a public base");
-    [[maybe_unused]] static const bool kIsLogged = [&] {
-      log_skipped_hooks();
-      return true;
-    }();
-  }
+    static_assert(
+        std::is_convertible_v<Self*, UpgradesRows*> || !requires { &Self::upgrade_row; },
+        "upgrade_row() needs UpgradesRows as a public base");
 
-  void log_skipped_hooks() {
-    if constexpr (detail::HasSetup<Self> && !can_call_setup())
-      warn_of_hook("setup is not called, since it is not a single public function");
-    if constexpr (std::is_final_v<Self> && !can_call_setup()) note_missing_setup();
-    if constexpr (detail::HasUpgrade<Self> && !can_call_upgrade() &&
-                  !std::is_same_v<State, NoState>)
-      warn_of_hook("upgrade is not called, since it is private or has the wrong signature");
-    if constexpr (detail::has_stray_activate<Self>())
-      warn_of_hook("activate is not called, since the class does not derive from Activated");
-    if constexpr (requires { &Self::upgrade_row; } && !std::is_convertible_v<Self*, UpgradesRows*>)
-      warn_of_hook("upgrade_row is not called, since UpgradesRows is no public base of the class");
     using Variables =
         boost::mp11::mp_eval_or<boost::mp11::mp_list<>, detail::PublicVariables, Self>;
-    boost::mp11::mp_for_each<Variables>([&](auto each) {
-      warn_of_hook(std::string(each.name) + " is no handler, since it is not a function");
-    });
-    detail::for_each_doubtful_callback<Self>([this](const char* name, auto callback) {
-      if (detail::overrider(*this, callback) ==
-          detail::overrider(*std::make_unique<Actor>(), callback))
-        warn_of_hook(std::string(name) + " is not called, since its signature is not GenServer's");
-    });
+    static_assert(boost::mp11::mp_empty<Variables>::value,
+                  "SR_HANDLERS lists a member that is not a function");
+    detail::check_callbacks<Self>();
   }
 
   SR_PER_LIBRARY State decode_saved(const Term& saved, detail::StoredForm& form) {
@@ -263,14 +242,6 @@ class Actor : public ActorBase {
         form = {};
         return static_cast<Self&>(*this).upgrade(version, saved);
       }
-    } else if constexpr (detail::HasUpgrade<Self> && requires { Codec<State>::kVersion; }) {
-      if (detail::version_of(saved) < Codec<State>::kVersion)
-        throw Exit{tuple(atom("bad_state"), binary("the state is older, and upgrade is private or "
-                                                   "has the wrong signature"))};
-    } else if constexpr (std::is_final_v<Self> && requires { Codec<State>::kVersion; }) {
-      static std::atomic_flag has_warned;
-      if (detail::version_of(saved) < Codec<State>::kVersion && !has_warned.test_and_set())
-        warn_of_hook("an older state is loaded as it is, since the class has no public upgrade()");
     }
     Mismatch mismatch;
     mismatch.exactness = Mismatch::Exactness::preferred;
@@ -298,7 +269,7 @@ class Actor : public ActorBase {
 
   // `from` is null unless the message is a call.
   Outcome dispatch(const Term& message, const From* from) {
-    check_hooks();  // The class may have its own init().
+    check_hooks();
     const bool is_tagged = message.is_tuple() && message.size() > 0;
     const Term& name = is_tagged ? message[0] : message;
     const auto arguments = is_tagged ? message.elements().subspan(1) : std::span<const Term>();
@@ -319,7 +290,6 @@ class Actor : public ActorBase {
   std::optional<CallReaction> call_from_bytes(std::string_view request, const Term& bytes,
                                               const From& from) override {
     if (!detail::KeepsHandleCall<Self, Actor> || !is_self()) return std::nullopt;
-    check_hooks();
 
     const std::string_view wanted = detail::handler_for<Self>(request);
     std::optional<CallReaction> result;

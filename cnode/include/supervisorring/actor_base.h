@@ -95,9 +95,6 @@ class ActorBase : public GenServer {
   static void note_handler(bool only_reads, bool is_coroutine);
   // Returns the reply for a caller that decodes it, or nullopt if it needs a Term after all.
   static std::optional<Term> encoded_reply(detail::TermWriter& written);
-  // These log nothing for an object that a test uses outside a worker.
-  void warn_of_hook(std::string text);
-  void note_missing_setup();
 
  private:
   friend class ChildStrand;

@@ -99,17 +99,9 @@ class CNode {
   std::future<Answer> restart_child(const Term& supervisor, const Term& id);
   std::future<Answer> delete_child(const Term& supervisor, const Term& id);
 
- protected:
-  // For deprecated/cnode.h.
-  void define_supervisor_by_terms(const Term& name, const Term& flags, std::vector<Term> specs);
-  void call_and_continue(const Term& to, const Term& request, std::chrono::milliseconds timeout,
-                         std::function<void(bool ok, const Term& value)> then);
-
  private:
   struct Impl;
   std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace supervisorring
-
-#include "supervisorring/deprecated/cnode.h"

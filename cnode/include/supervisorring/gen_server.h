@@ -265,5 +265,3 @@ class GenServer {
 };
 
 }  // namespace supervisorring
-
-#include "supervisorring/deprecated/gen_server.h"

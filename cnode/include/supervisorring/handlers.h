@@ -1,8 +1,6 @@
 // What the compiler knows of an Actor's handlers and hooks. actor.h has their rules.
 #pragma once
 
-#include <cstddef>
-#include <cstring>
 #include <string_view>
 #include <tuple>
 #include <type_traits>
@@ -85,7 +83,8 @@ constexpr const char* request_name(Handler) {
   return name_or(HandlerIn<Class, Handler::pointer>(), Handler::name);
 }
 
-// Returns the C++ name of the handler for a request. In 0.8, SR_RENAME had no effect on a handler.
+// Returns the C++ name of the handler for a request. A renamed handler also answers to its C++
+// name, which saved timers and messages have.
 template <class Class>
 std::string_view handler_for(std::string_view request) {
   std::string_view found = request;
@@ -122,45 +121,29 @@ template <class Class>
 concept HasActivate = SR_HAS_MEMBER(activate);
 #undef SR_HAS_MEMBER
 
-template <class Class>
-constexpr bool has_stray_activate() {
-  return HasActivate<Class> && !std::is_base_of_v<Activated, Class> &&
-         !has_handler<Class>("activate");
-}
-
 template <class Class, class Function>
 Function Class::*as_member_of(Function GenServer::*);
 
-// Visits each callback whose name, in this class, is private, overloaded or of another type.
-template <class Class, class Visitor>
-void for_each_doubtful_callback([[maybe_unused]] const Visitor& visit) {
-#define SR_VISIT_IF_DOUBTFUL(name)                                                                 \
-  if constexpr (!has_handler<Class>(#name) && !requires {                                          \
-                  requires std::is_convertible_v<decltype(&Class::name),                           \
-                                                 decltype(as_member_of<Class>(&GenServer::name))>; \
-                })                                                                                 \
-  visit(#name, &GenServer::name)
-  SR_VISIT_IF_DOUBTFUL(init);
-  SR_VISIT_IF_DOUBTFUL(handle_call);
-  SR_VISIT_IF_DOUBTFUL(handle_cast);
-  SR_VISIT_IF_DOUBTFUL(handle_info);
-  SR_VISIT_IF_DOUBTFUL(terminate);
-  SR_VISIT_IF_DOUBTFUL(save_state);
-  SR_VISIT_IF_DOUBTFUL(load_state);
-  SR_VISIT_IF_DOUBTFUL(conflict);
-#undef SR_VISIT_IF_DOUBTFUL
-}
-
-// Returns the function that a virtual call would run. The language cannot tell whether a private
-// function overrides, so this reads the vtable. In the Itanium C++ ABI, which all compilers for
-// Linux follow, a pointer to a virtual function begins with its offset there, or with that plus 1.
-template <class Function>
-const void* overrider(const GenServer& object, Function GenServer::*callback) {
-  std::size_t offset = 0;
-  const void* const* vtable = nullptr;
-  std::memcpy(&offset, static_cast<const void*>(&callback), sizeof offset);
-  std::memcpy(static_cast<void*>(&vtable), static_cast<const void*>(&object), sizeof vtable);
-  return vtable[offset / sizeof(void*)];
+// The language cannot tell whether a private or overloaded function overrides, so those pass.
+template <class Class>
+constexpr void check_callbacks() {
+#define SR_CHECK_CALLBACK(name)                                                              \
+  static_assert(                                                                             \
+      has_handler<Class>(#name) || !requires { &Class::name; } ||                            \
+          requires {                                                                         \
+            requires std::is_convertible_v<decltype(&Class::name),                           \
+                                           decltype(as_member_of<Class>(&GenServer::name))>; \
+          },                                                                                 \
+      #name " would never be called: give it the signature of GenServer's, or another name")
+  SR_CHECK_CALLBACK(init);
+  SR_CHECK_CALLBACK(handle_call);
+  SR_CHECK_CALLBACK(handle_cast);
+  SR_CHECK_CALLBACK(handle_info);
+  SR_CHECK_CALLBACK(terminate);
+  SR_CHECK_CALLBACK(save_state);
+  SR_CHECK_CALLBACK(load_state);
+  SR_CHECK_CALLBACK(conflict);
+#undef SR_CHECK_CALLBACK
 }
 
 template <class Class, class Base>

@@ -144,7 +144,6 @@ class Term {
     return type_ == TermType::integer || type_ == TermType::big_integer;
   }
   bool is_int64() const noexcept { return type_ == TermType::integer; }
-  [[deprecated("use is_int64")]] bool is_small() const noexcept { return is_int64(); }
   bool is_atom() const noexcept { return type_ == TermType::atom; }
   bool is_atom(std::string_view name) const noexcept;
   bool is_tuple() const noexcept { return type_ == TermType::tuple; }

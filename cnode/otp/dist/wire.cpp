@@ -1,20 +1,20 @@
 #include "otp/dist/wire.h"
 
 #include <algorithm>
+#include <boost/algorithm/hex.hpp>
 
 #include "otp/dist/limits.h"
 
 namespace supervisorring::detail {
 
 std::string show_bytes(BytesView bytes) {
-  static constexpr char kHex[] = "0123456789abcdef";
   std::string text;
   for (const char c : bytes.substr(0, kMaxShownBytes)) {
     const auto byte = static_cast<unsigned char>(c);
     if (byte >= 0x20 && byte < 0x7f && byte != '\\') {
       text += c;
     } else {
-      text += {'\\', 'x', kHex[byte >> 4], kHex[byte & 15]};
+      text += "\\x" + boost::algorithm::hex_lower(std::string(1, c));
     }
   }
   if (bytes.size() > kMaxShownBytes) text += "...";

@@ -1,5 +1,8 @@
 #include "otp/term/number_text.h"
 
+#include <openssl/bn.h>
+#include <openssl/crypto.h>
+
 #include <algorithm>
 #include <bit>
 #include <cerrno>
@@ -8,7 +11,8 @@
 #include <cmath>
 #include <cstdint>
 #include <cstdlib>
-#include <vector>
+#include <memory>
+#include <new>
 
 #ifdef __APPLE__
 #include <xlocale.h>
@@ -48,34 +52,14 @@ void append_scientific(const Digits& number, const std::string& exponent, std::s
   out += 'e' + exponent;
 }
 
-void append_decimal(std::vector<std::uint32_t> words, std::string& out) {
-  constexpr std::uint32_t kBillion = 1'000'000'000;
-  std::vector<std::uint32_t> groups;
-  while (!words.empty()) {
-    std::uint64_t rest = 0;
-    for (std::size_t i = words.size(); i-- > 0;) {
-      rest = rest << 32 | words[i];
-      words[i] = static_cast<std::uint32_t>(rest / kBillion);
-      rest %= kBillion;
-    }
-    groups.push_back(static_cast<std::uint32_t>(rest));
-    while (!words.empty() && words.back() == 0) words.pop_back();
-  }
-  out += std::to_string(groups.back());
-  for (std::size_t i = groups.size() - 1; i-- > 0;) {
-    const std::string digits = std::to_string(groups[i]);
-    out.append(9 - digits.size(), '0');
-    out += digits;
-  }
-}
+using BigNumber = std::unique_ptr<BIGNUM, decltype(&BN_free)>;
 
-Term big_from_words(bool negative, const std::vector<std::uint32_t>& words) {
-  std::string magnitude;
-  magnitude.reserve(words.size() * 4);
-  for (std::uint32_t word : words) {
-    for (int i = 0; i < 4; ++i, word >>= 8) magnitude += static_cast<char>(word & 0xFF);
-  }
-  return Term::big(negative, magnitude);
+BigNumber big_number(BytesView magnitude) {
+  BigNumber number(BN_lebin2bn(reinterpret_cast<const unsigned char*>(magnitude.data()),
+                               static_cast<int>(magnitude.size()), nullptr),
+                   BN_free);
+  if (!number) throw std::bad_alloc();
+  return number;
 }
 
 Term from_power_of_two(bool negative, std::string_view digits, unsigned bits_a_digit) {
@@ -156,21 +140,14 @@ void append_integer(const Term& integer, std::string& out) {
   }
   const BytesView magnitude = integer.magnitude();
   if (integer.is_negative()) out += '-';
-  if (magnitude.size() > kMaxDecimalBytes) {
-    constexpr char kHex[] = "0123456789ABCDEF";
-    out += "16#";
-    for (std::size_t i = magnitude.size(); i-- > 0;) {
-      const auto byte = static_cast<unsigned char>(magnitude[i]);
-      if (i + 1 != magnitude.size() || byte > 15) out += kHex[byte >> 4];
-      out += kHex[byte & 15];
-    }
-    return;
-  }
-  std::vector<std::uint32_t> words((magnitude.size() + 3) / 4);
-  for (std::size_t i = 0; i < magnitude.size(); ++i)
-    words[i / 4] |= static_cast<std::uint32_t>(static_cast<unsigned char>(magnitude[i]))
-                    << (8 * (i % 4));
-  append_decimal(std::move(words), out);
+  const bool is_hex = magnitude.size() > kMaxDecimalBytes;
+  const std::unique_ptr<char, void (*)(char*)> digits(
+      (is_hex ? BN_bn2hex : BN_bn2dec)(big_number(magnitude).get()),
+      [](char* text) { OPENSSL_free(text); });
+  if (!digits) throw std::bad_alloc();
+  if (is_hex) out += "16#";
+  // OpenSSL writes whole bytes in hexadecimal.
+  out += digits.get() + (*digits == '0' ? 1 : 0);
 }
 
 std::optional<Term> integer_from_digits(bool negative, std::string_view digits, unsigned base) {
@@ -178,17 +155,15 @@ std::optional<Term> integer_from_digits(bool negative, std::string_view digits, 
     return from_power_of_two(negative, digits, static_cast<unsigned>(std::bit_width(base)) - 1);
   digits.remove_prefix(std::min(digits.find_first_not_of('0'), digits.size() - 1));
   if (digits.size() > kMaxDigits) return std::nullopt;
-  std::vector<std::uint32_t> words;
-  for (const char c : digits) {
-    std::uint64_t carry = digit_value(c);
-    for (std::uint32_t& word : words) {
-      carry += std::uint64_t{word} * base;
-      word = static_cast<std::uint32_t>(carry);
-      carry >>= 32;
-    }
-    if (carry != 0) words.push_back(static_cast<std::uint32_t>(carry));
-  }
-  return big_from_words(negative, words);
+  const BigNumber number = big_number({});
+  for (const char c : digits)
+    if (BN_mul_word(number.get(), base) == 0 || BN_add_word(number.get(), digit_value(c)) == 0)
+      throw std::bad_alloc();
+
+  Bytes magnitude(static_cast<std::size_t>(BN_num_bytes(number.get())), '\0');
+  BN_bn2lebinpad(number.get(), reinterpret_cast<unsigned char*>(magnitude.data()),
+                 static_cast<int>(magnitude.size()));
+  return Term::big(negative, magnitude);
 }
 
 }  // namespace supervisorring::detail

@@ -245,11 +245,10 @@ void Source::await_commit(Handoff& handoff, Instant now) {
   handoff.phase = Phase::ready;
   handoff.deadline.reset();
   ready_.push_back(handoff.plan.id);
-  commit_ready(now);
+  commit_ready();
 }
 
-void Source::commit_ready(Instant now) {
-  std::vector<Term> too_large;
+void Source::commit_ready() {
   std::erase_if(ready_, [&](const Term& id) {
     const auto found = handoffs_.find(id);
     if (found == handoffs_.end() || found->second.phase != Phase::ready) return true;
@@ -263,18 +262,10 @@ void Source::commit_ready(Instant now) {
     handoff.sent = 0;
 
     // A legacy member is sent no state.
-    if (!is_in_pieces(handoff.state) || plan.peer == Peer::legacy) {
-      commit(handoff);
-    } else if (plan.target == self_ || takes_pieces_(plan.target)) {
-      read_piece(handoff);
-    } else {
-      handoff.phase = Phase::sending;
-      too_large.push_back(id);
-    }
+    if (!is_in_pieces(handoff.state) || plan.peer == Peer::legacy) commit(handoff);
+    else read_piece(handoff);
     return true;
   });
-  for (const Term& id : too_large)
-    fail(handoffs_.at(id), "the release there takes no state of this size", false, now);
 }
 
 // After the last piece, it commits.
@@ -365,7 +356,7 @@ void Source::received(const Term& node, const Message& message, Instant now) {
     handoff.deadline = now + kMoveStepTimeout + migrate_timeout_;
     handoff.has_repeated_offer = false;
   }
-  if (!ready_.empty()) commit_ready(now);
+  if (!ready_.empty()) commit_ready();
 }
 
 void Source::handle_started(Handoff& handoff, const Started& started, Instant now) {
@@ -466,7 +457,7 @@ void Source::done(const Ticket& ticket, const Done& done, Instant now) {
   if (done.error) {
     if (handoff.phase == Phase::stopping) handoff.stopped = false;
     fail(handoff, *done.error, false, now);
-    return commit_ready(now);
+    return commit_ready();
   }
   if (handoff.phase == Phase::sending) return send_piece(handoff, done.piece, now);
   if (handoff.phase == Phase::transferring) return transferred(handoff, done, now);
@@ -609,7 +600,7 @@ void Source::timeout(Instant now) {
     else fail(handoff, "no answer in time", false, now);
   }
   // A handoff that has failed while it was sending has made room.
-  if (!ready_.empty()) commit_ready(now);
+  if (!ready_.empty()) commit_ready();
 }
 
 void Source::take_over(const Term& id, const Term& record, Instant now) {

@@ -115,10 +115,6 @@ class Source {
 
   void set_migrate_timeout(Duration timeout) { migrate_timeout_ = timeout; }
   void set_saved_states(SavedStates* saved) { saved_ = saved; }
-  // Tells whether a member takes a state in pieces, which one of release 0.8 does not.
-  void set_takes_pieces(std::function<bool(const Term& node)> takes) {
-    takes_pieces_ = std::move(takes);
-  }
   PauseWindow& window() { return window_; }
   const PauseWindow& window() const { return window_; }
   // No server waits for its deferred replies beyond this time.
@@ -237,7 +233,7 @@ class Source {
   static bool knows_histories(const Handoff&);
   bool outranks(const Handoff&) const;
   void await_commit(Handoff&, Instant now);
-  void commit_ready(Instant now);
+  void commit_ready();
   void read_piece(Handoff&);
   void send_piece(Handoff&, const Term& bytes, Instant now);
   void commit(Handoff&);
@@ -257,7 +253,6 @@ class Source {
   Number next_;
   Effects& effects_;
   SavedStates* saved_ = &no_saved_states();
-  std::function<bool(const Term&)> takes_pieces_ = [](const Term&) { return true; };
   Duration migrate_timeout_ = default_options().migrate_timeout;
   OrderedTable<Term, Handoff> handoffs_;                   // by child id, the oldest first
   std::deque<Term> queued_;                                // ids that wait for room to pause

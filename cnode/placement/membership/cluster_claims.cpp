@@ -37,27 +37,19 @@ void ClusterClaims::repeat_to(ProcessContext& context, const Term& node) const {
 }
 
 void ClusterClaims::send_to(ProcessContext& context, const Term& node) const {
-  const Term claim =
-      without_lineage_.contains(node) ? to_short_term(announced_) : to_term(announced_);
-  context.send_noconnect(tuple(kPeerName, node),
-                         peer_message(context.self(), tuple(atom("cluster"), claim)));
+  const Term news = tuple(atom("cluster"), to_term(announced_));
+  context.send_noconnect(tuple(kPeerName, node), peer_message(context.self(), news));
 }
 
 std::optional<Term::Pair> ClusterClaims::entry() const {
-  if (!settings_.uses_voters()) return std::nullopt;
   return Term::Pair{atom("lineage"), to_term(claim())};
 }
 
-// Release 0.8 has only the short claim, under the key `cluster`.
+// Release 0.9 leaves the entry out if it uses no voters.
 Result<bool> ClusterClaims::on_hello(ProcessContext& /*context*/, const Term& node,
                                      const Term& entries) {
-  if (const Term* const claim = entries.find("lineage")) {
-    without_lineage_.erase(node);
-    return on_claim(node, *claim);
-  }
-  without_lineage_.insert(node);
-  const Term* const claim = entries.find("cluster");
-  return claim != nullptr ? on_claim(node, *claim) : Result<bool>(true);
+  const Term* const claim = entries.find("lineage");
+  return on_claim(node, claim != nullptr ? *claim : to_term(ClusterClaim{}));
 }
 
 Result<bool> ClusterClaims::on_claim(const Term& node, const Term& term) {

@@ -54,10 +54,7 @@ class ClusterClaims final : public PeerTopic {
   Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   // Returns an error if `term` is not a claim.
   Result<bool> on_claim(const Term& node, const Term& term);
-  void forget(const Term& node) {
-    claims_.erase(node);
-    without_lineage_.erase(node);
-  }
+  void forget(const Term& node) { claims_.erase(node); }
   // Passes the claims to the core, and updates foreign(). REQUIRES: start() has been called.
   void refresh(ProcessContext&);
 
@@ -69,8 +66,6 @@ class ClusterClaims final : public PeerTopic {
   NodeSet unrelated() const;
   // REQUIRES: `node` is among nodes().
   ClusterId cluster_of(const Term& node) const { return claims_.at(node).cluster; }
-  // Returns the connected members that read only the short form of a claim.
-  const NodeSet& without_lineage() const { return without_lineage_; }
   Kinship kinship_of(const Term& node) const;
   // Tells whether states may pass between that member's cluster and this one.
   bool may_merge_with(const Term& node) const;
@@ -102,7 +97,6 @@ class ClusterClaims final : public PeerTopic {
   bool has_rival_ = false;
   std::map<Term, ClusterClaim, Precedes> claims_;
   NodeSet foreign_;
-  NodeSet without_lineage_;
 };
 
 }  // namespace supervisorring

@@ -30,10 +30,6 @@ bool ClusterMerge::awaits_state_of(const ChildKey& child, Instant now) {
          !states_.has_state_within(child, intake_->own);
 }
 
-std::optional<Term::Pair> ClusterMerge::entry() const {
-  return Term::Pair{atom("cluster"), to_short_term(views_.claim())};
-}
-
 void ClusterMerge::tell(ProcessContext& context, const Term& node, const Term& body) const {
   context.send_noconnect(tuple(kPeerName, node), peer_message(peer_box_.pid(), body));
 }

@@ -38,7 +38,6 @@ class ClusterMerge final : public PeerTopic {
   // Tells whether another cluster may yet bring the child's state, or a later version of it.
   bool awaits_state_of(const ChildKey&, Instant now);
 
-  std::optional<Term::Pair> entry() const override;
   Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void tick(ProcessContext&) override;

@@ -18,7 +18,7 @@ std::optional<Term::Pair> ElectorateTopic::entry() const {
 Result<bool> ElectorateTopic::on_hello(ProcessContext&, const Term& node, const Term& entries) {
   using enum Electorate::Kind;
   if (settings_.partitions != PartitionPolicy::quorum) return true;
-  electorate_.set(node, {earlier_release});
+  electorate_.set(node, {under_keep_all});
   try {
     if (const Term* const size = entries.find("cluster_size"))
       electorate_.set(

@@ -237,7 +237,6 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   around.stops = ring.leaving();
   around.awaits_bootstrap = settings_.awaits_bootstrap();
   if (uses_voters()) around.electorate = electorate_.electorate();
-  if (uses_voters()) around.without_lineage = claims_.without_lineage();
   return around;
 }
 

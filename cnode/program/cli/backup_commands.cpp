@@ -27,7 +27,6 @@ void write_backup(const BackupOptions& options, OutputFile& output, std::ostream
   if (output.is_terminal())
     throw admin::Refusal{ExitStatus::usage, "a backup is binary: write it to a file or a pipe"};
   StoreClient store(options.node, out);
-  store.check_release();
   if (options.strict) refuse_beside_another_cluster(store, options.node);
 
   Term snapshot = store.poll(tuple(atom("snapshot"), Term::boolean(false)), kAwaitView);

@@ -15,16 +15,10 @@ constexpr std::int64_t kBackupVersion = 3;
 constexpr std::uint32_t kMaxBackupTerm = 256u << 20;
 
 std::string what_it_is_instead(const InputFile& file) {
-  std::array<char, 4> start{};
-  const bool is_rewound = std::fseek(file.stream.get(), 0, SEEK_SET) == 0;
-  const std::string_view magic(
-      start.data(), is_rewound ? std::fread(start.data(), 1, start.size(), file.stream.get()) : 0);
-  if (magic.empty()) return " is empty";
-  // These begin the files of gzip, zstd, xz and bzip2.
-  for (const char* const known : {"\x1f\x8b", "\x28\xb5\x2f\xfd", "\xfd\x37zX", "BZh"})
-    if (magic.starts_with(known))
-      return " is compressed: unpack it into a pipe, as in zcat FILE | ringnode restore -";
-  return " is not a file of ringnode backup";
+  std::FILE* const stream = file.stream.get();
+  if (std::fseek(stream, 0, SEEK_SET) != 0 || std::fgetc(stream) == EOF) return " is empty";
+  return " is not a file of ringnode backup. If it is compressed, unpack it into a pipe, as in "
+         "zcat FILE | ringnode restore -";
 }
 
 }  // namespace

@@ -38,11 +38,8 @@ Term call_change(EiClient& client, const AdminOptions& options, const std::strin
 // The node takes both steps, since this command may be interrupted between them.
 Term call_removal(EiClient& client, const AdminOptions& options, const std::vector<Term>& child) {
   Term answer = call_change(client, options, "carry_out_removal", child);
-  const bool is_older_node = admin::exit_reason(answer).is_atom("undef");
-  if (is_older_node) call_change(client, options, "terminate_child", child);
   // A child that cannot be terminated may still have a record, such as that of its quarantine.
-  if (is_older_node || answer.is_tagged("error", 2))
-    return call_change(client, options, "delete_child", child);
+  if (answer.is_tagged("error", 2)) return call_change(client, options, "delete_child", child);
   return answer;
 }
 

@@ -30,7 +30,10 @@ OwnedStream stream_of(int descriptor, const char* mode) {
 }
 
 Result<InputFile> copy_of_pipe(const InputFile& pipe, HeaderCheck check) {
-  const std::string directory = temporary_directory();
+  std::error_code unusable;
+  const std::string directory = std::filesystem::temp_directory_path(unusable);
+  if (unusable) return Error{"cannot copy " + pipe.name + " to TMPDIR: " + unusable.message()};
+
   const std::string failure = "cannot copy " + pipe.name + " to " + directory + " (TMPDIR)";
   std::string path = directory + "/ringnode.XXXXXX";
   InputFile copy{pipe.name, stream_of(::mkstemp(path.data()), "w+b")};
@@ -101,11 +104,6 @@ void OutputFile::finish() {
   const std::string directory = std::filesystem::absolute(target_).parent_path();
   const FileDescriptor parent(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!parent || ::fsync(parent.get()) != 0) fail();
-}
-
-std::string temporary_directory() {
-  const char* const chosen = std::getenv("TMPDIR");
-  return chosen != nullptr && *chosen != '\0' ? chosen : "/tmp";
 }
 
 Result<InputFile> open_rereadable(const std::string& path, HeaderCheck check) {

@@ -41,8 +41,6 @@ class OutputFile {
   OwnedStream stream_;
 };
 
-std::string temporary_directory();
-
 struct InputFile {
   std::string name;
   OwnedStream stream;

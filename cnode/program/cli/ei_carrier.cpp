@@ -1,7 +1,6 @@
 #include "program/cli/ei_carrier.h"
 
 #include <fcntl.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -11,6 +10,7 @@
 #include <cerrno>
 #include <chrono>
 
+#include "program/net/asio.h"
 #include "program/net/tls_session.h"
 #include "program/system/system.h"
 
@@ -26,12 +26,12 @@ int wait_for(int fd, short event, Clock::time_point until) {
   return ready > 0 ? 0 : ready == 0 ? ETIMEDOUT : errno;
 }
 
-int connect_socket(int fd, const addrinfo& address, Clock::time_point until) {
+int connect_socket(int fd, const tcp::endpoint& address, Clock::time_point until) {
   // A request is written in parts, and the last would wait 40 ms for a delayed acknowledgement.
   const int on = 1;
   ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
 
-  if (::connect(fd, address.ai_addr, address.ai_addrlen) == 0) return 0;
+  if (::connect(fd, address.data(), static_cast<socklen_t>(address.size())) == 0) return 0;
   if (errno != EINPROGRESS) return errno;
   if (const int error = wait_for(fd, POLLOUT, until)) return error;
   int error = 0;
@@ -139,19 +139,12 @@ bool EiCarrier::is_name_taken() const {
 int connect_carrier(EiCarrier& carrier, const std::vector<std::string>& addresses,
                     std::uint16_t port, std::chrono::milliseconds timeout) {
   const auto until = Clock::now() + timeout;
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_NUMERICHOST;
-
   int error = EHOSTUNREACH;
   for (const std::string& text : addresses) {
-    addrinfo* parsed = nullptr;
-    if (::getaddrinfo(text.c_str(), std::to_string(port).c_str(), &hints, &parsed) != 0) continue;
-    const std::unique_ptr<addrinfo, void (*)(addrinfo*)> address(parsed, ::freeaddrinfo);
-
-    carrier.socket = FileDescriptor(os::private_socket(address->ai_family, SOCK_STREAM));
+    const tcp::endpoint address(asio::ip::make_address(text), port);
+    carrier.socket = FileDescriptor(os::private_socket(address.protocol().family(), SOCK_STREAM));
     if (carrier.socket) ::fcntl(carrier.socket.get(), F_SETFL, O_NONBLOCK);
-    error = carrier.socket ? connect_socket(carrier.socket.get(), *address, until) : errno;
+    error = carrier.socket ? connect_socket(carrier.socket.get(), address, until) : errno;
     if (error == 0) break;
   }
   return error;

@@ -137,7 +137,7 @@ Result<Term> EiClient::rpc(const std::string& module, const std::string& functio
   if (impl_->hides_atoms && module == "supervisorring") {
     auto answer = call(module, kAskEncoded, encode_request(function, arguments), timeout);
     if (!answer) return answer;
-    // Otherwise the node is of an older release, or cannot ask a member and will say why.
+    // Otherwise the node cannot ask a member and will say why.
     if (answer->is_binary()) return decode_whole(answer->bytes());
   }
   return call(module, function, arguments, timeout);

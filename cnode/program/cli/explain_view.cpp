@@ -19,7 +19,7 @@ std::string reason(const Term& why) {
          : why.is_atom("no_supervisor")
              ? "has no --supervisor of this name, or no code for a child of it"
          : why.is_atom("not_started")  ? "has not started the supervisor"
-         : why.is_atom("other_store")  ? "uses another store, or a release before 0.8"
+         : why.is_atom("other_store")  ? "uses another store, or a release that is too old"
          : why.is_atom("kind_unknown") ? "has not said what it is"
                                        : shown(why);
 }

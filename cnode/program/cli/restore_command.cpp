@@ -259,7 +259,6 @@ void Restore::run() {
   read_names();
   const std::int64_t epoch = read_file();
   // A ring that cannot do all of it refuses here, before anything has changed.
-  store_.check_release();
   if (options_.exact) store_.ask(tuple(atom("erase"), Term()));
   if (rename_) rename_->check_cluster({.states = overwrites(), .specs = options_.exact});
   if (options_.paused) store_.ask(tuple(atom("deliveries"), atom("pause")));

@@ -2,9 +2,10 @@
 
 #include <unistd.h>
 
+#include <filesystem>
+
 #include "otp/term/canonical.h"
 #include "program/cli/backup_commands.h"
-#include "program/cli/command_files.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {
@@ -29,7 +30,9 @@ std::size_t content_hash(const Term& record) {
 RestoreIndex::RestoreIndex()
     : file_(":memory:", SQLITE_OPEN_READWRITE, "cannot write a temporary file (TMPDIR)") {
   // A container may have nowhere to write, and must still be able to restore.
-  const bool can_write = ::access(temporary_directory().c_str(), W_OK | X_OK) == 0;
+  std::error_code unusable;
+  const std::filesystem::path directory = std::filesystem::temp_directory_path(unusable);
+  const bool can_write = !unusable && ::access(directory.c_str(), W_OK | X_OK) == 0;
   file_.execute(can_write ? "PRAGMA temp_store = FILE" : "PRAGMA temp_store = MEMORY");
   file_.execute(
       "CREATE TEMP TABLE wanted (name BLOB PRIMARY KEY, position, content_hash, is_blank)"

@@ -58,7 +58,6 @@ std::string share_text(double share) {
   return "[" + std::string(filled, '#') + std::string(kBar - filled, '.') + "] " + percent.data();
 }
 
-// A node of an earlier release reports none of this.
 std::string guarantees(const Term& status) {
   const std::string kind = text_of(status, "guarantees", "");
   std::string text;

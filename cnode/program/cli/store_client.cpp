@@ -88,15 +88,6 @@ std::size_t StoreClient::import(const Term& records, bool overwrites,
   return skipped;
 }
 
-void StoreClient::check_release() {
-  const Term request = tuple(atom("export_pieces"), Term());
-  const auto answer = connection().rpc("supervisorring", "store", {request}, options_.timeout);
-  if (!answer) throw admin::Refusal{ExitStatus::no_answer, answer.error()};
-  if (admin::exit_reason(*answer).is_atom("badarg"))
-    throw admin::Refusal{ExitStatus::usage,
-                         "the node runs a release before 0.8: use the ringnode of that release"};
-}
-
 void StoreClient::stop_servers(const Term& scope) {
   complete(tuple(atom("restore"), tuple(atom("stop_servers"), scope)));
   restart_stale();

@@ -33,8 +33,6 @@ class StoreClient {
   // Returns the number of records that the cluster has skipped, and passes each to `on_skip`.
   std::size_t import(const Term& records, bool overwrites,
                      const std::function<void(const Term& record)>& on_skip);
-  // Refuses a node of a release before 0.8, which would fail halfway through a backup or restore.
-  void check_release();
   // Passes each page of the snapshot to `take`, and returns its epoch.
   Term export_pages(Term cursor, const std::function<void(const Term& records)>& take);
   // Returns {Bytes, [SideRow]} of one instant, or [] if nothing is saved.

@@ -44,6 +44,16 @@ bool is_cookie_of_release(const std::string& path) {
   return file.filename() == "COOKIE" && is_there(file.parent_path() / "start_erl.data");
 }
 
+Result<std::string> check_cookie(std::string_view text, const std::string& where) {
+  if (text.empty()) return Error{where + " is empty: expected a cookie"};
+  if (text.size() > kMaxCookie)
+    return Error{where + " is longer than a cookie may be (255 characters)"};
+  // A BEAM would read other bytes by its locale.
+  if (std::ranges::any_of(text, [](unsigned char c) { return c > 127; }))
+    return Error{where + " has characters that no cookie may have: expected ASCII"};
+  return std::string(text);
+}
+
 }  // namespace
 
 CookieSources cookie_sources(std::string file) {
@@ -85,25 +95,17 @@ Result<std::string> read_cookie_file(const std::string& path, const CookieWarnin
   std::array<char, 4096> buffer{};
   const ssize_t size = ::read(file.get(), buffer.data(), buffer.size());
   if (size < 0) return system_error("cookie file " + path);
-  return check_cookie(std::string_view(buffer.data(), static_cast<std::size_t>(size)),
-                      "cookie file " + path);
-}
 
-Result<std::string> check_cookie(std::string_view text, const std::string& where) {
-  const auto saved = saved_text(text);
-  if (!saved) return Error{where + saved.error()};
-  text = *saved;
   // As in OTP, spaces in the first line belong to the cookie, and white space may follow that line.
+  const std::string_view text(buffer.data(), static_cast<std::size_t>(size));
   const std::size_t line_end = text.find_first_of("\r\n");
-  if (text.find_first_not_of("\r\n ", line_end) == std::string_view::npos)
-    text = text.substr(0, line_end);
-  if (text.empty()) return Error{where + " is empty: expected a cookie"};
-  if (text.size() > kMaxCookie)
-    return Error{where + " is longer than a cookie may be (255 characters)"};
-  if (!std::all_of(text.begin(), text.end(), [](char c) { return c >= ' ' && c <= '~'; }))
-    return Error{where +
-                 " has characters that no cookie may have: expected printable ASCII on one line"};
-  return std::string(text);
+  const std::string_view line = text.substr(0, line_end);
+  if (text.find_first_not_of("\r\n ", line_end) != std::string_view::npos ||
+      !std::ranges::all_of(line, [](char c) { return c >= ' ' && c <= '~'; }))
+    return Error{"cookie file " + path +
+                 " has characters that no cookie may have: expected one line of printable ASCII, "
+                 "without a byte order mark and not in UTF-16"};
+  return check_cookie(line, "cookie file " + path);
 }
 
 }  // namespace supervisorring

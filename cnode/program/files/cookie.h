@@ -28,7 +28,5 @@ CookieSources cookie_sources(std::string file);
 Result<std::string> find_cookie(const CookieSources&, const CookieWarning& = {});
 
 Result<std::string> read_cookie_file(const std::string& path, const CookieWarning& = {});
-// `where`: what the message says of its origin.
-Result<std::string> check_cookie(std::string_view text, const std::string& where);
 
 }  // namespace supervisorring

@@ -8,9 +8,6 @@
 // leaves the default of a setting, of a flag such as --exact=, and of an option of a supervisor,
 // call or timer. A blank --allow or --operators is refused, and a blank supervisor or id never
 // stands for all.
-//
-// Cookie, TLS option and certificate files may have Windows line ends and a byte order mark, but
-// must not be UTF-16. As in OTP, spaces on the cookie's line belong to the cookie.
 #pragma once
 
 #include <chrono>
@@ -21,15 +18,14 @@
 #include <vector>
 
 #include "otp/util/typed_text.h"
-#include "supervisorring/result.h"
 
 namespace supervisorring {
 
 // Returns it in lower case, with dashes and without an atom's colon: `:Keep_All` is `keep-all`.
 std::string typed_word(std::string_view);
-// Takes decimal digits, which may be grouped by underscores.
+// Takes decimal digits.
 std::optional<std::int64_t> typed_number(std::string_view);
-// Takes `5m`, `1.5 s` or `1h30m`. A bare number counts in `unit`. Without one, it has to be 0.
+// Takes `5m`, `1.5s` or `1h30m`. A bare number counts in `unit`. Without one, it has to be 0.
 std::optional<std::chrono::milliseconds> typed_time(std::string_view,
                                                     std::chrono::milliseconds unit = {});
 // Splits each value at commas and white space.
@@ -41,9 +37,5 @@ std::string intended_path(std::string_view);
 std::string typed_path(const std::string&);
 // The same for paths with commas between them.
 std::vector<std::string> typed_paths(const std::string&);
-
-// Returns the content of a text file without its byte order mark. The error, which is for UTF-16,
-// is to follow the file's name.
-Result<std::string_view> saved_text(std::string_view content);
 
 }  // namespace supervisorring

@@ -1,32 +1,22 @@
 #include "program/net/host_lookup.h"
 
-#include <netdb.h>
-#include <sys/socket.h>
-
-#include <array>
 #include <future>
-#include <memory>
 #include <thread>
 #include <utility>
+
+#include "program/net/asio.h"
 
 namespace supervisorring {
 namespace {
 
 Result<std::vector<std::string>> addresses_of_host(const std::string& host) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  if (const int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &found); error != 0)
-    return Error{"the look-up of " + host + " has failed: " + ::gai_strerror(error)};
-  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(found, ::freeaddrinfo);
+  asio::io_context io;
+  error_code error;
+  const auto found = tcp::resolver(io).resolve(host, "", error);
+  if (error) return Error{"the look-up of " + host + " has failed: " + error.message()};
 
   std::vector<std::string> addresses;
-  for (const addrinfo* each = found; each != nullptr; each = each->ai_next) {
-    std::array<char, NI_MAXHOST> text{};
-    if (::getnameinfo(each->ai_addr, each->ai_addrlen, text.data(), text.size(), nullptr, 0,
-                      NI_NUMERICHOST) == 0)
-      addresses.emplace_back(text.data());
-  }
+  for (const auto& each : found) addresses.push_back(each.endpoint().address().to_string());
   return addresses;
 }
 

@@ -200,7 +200,8 @@ std::string without_match_fun_calls(std::string text) {
 
 Result<TlsOptions> parse_tls_options(std::string_view text) {
   const auto term = parse_term(without_match_fun_calls(std::string(text)));
-  if (!term) return Error{term.error()};
+  if (!term)
+    return Error{term.error() + "; expected one Erlang term, in UTF-8 without a byte order mark"};
   const Term* server = nullptr;
   const Term* client = nullptr;
   for (const Term& side : term->is_list() ? term->elements() : std::span<const Term>()) {
@@ -227,9 +228,7 @@ Result<TlsOptions> read_tls_options(const std::string& path) {
     text.append(buffer.data(), static_cast<std::size_t>(size));
     if (text.size() > kMaxOptionsFile) return Error{path + ": expected at most 1 MiB of options"};
   }
-  const auto saved = saved_text(text);
-  if (!saved) return Error{path + saved.error()};
-  auto options = parse_tls_options(*saved);
+  auto options = parse_tls_options(text);
   if (!options) return Error{path + ": " + options.error()};
   return options;
 }

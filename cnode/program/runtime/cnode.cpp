@@ -132,7 +132,6 @@ struct CNode::Impl {
     return to_int(refusal.status);
   }
   int run(const Settings&);
-  std::optional<Error> define(const Term& name, const Term& flags, std::vector<Term> specs);
   void complete(CompositionConfig&);
   // On the node's thread. Waits until the node serves: before that nobody answers it.
   void in_node(std::function<void(ProcessContext&)> work) {
@@ -152,7 +151,6 @@ struct CNode::Impl {
   WorkerLibraries libraries{registry};
   CompositionConfig composition_config;
   std::vector<SupervisorDefinition> supervisors;
-  std::optional<Error> malformed;  // a supervisor that is not among them
   Logger log = write_log;
   bool has_own_log = false;
   Driver driver;
@@ -166,7 +164,6 @@ struct CNode::Impl {
 };
 
 int CNode::Impl::run(const Settings& settings) {
-  if (malformed) return refuse({ExitStatus::usage, malformed->text});
   const auto [path, warning] =
       choose_directory(options.data_dir, settings.name.whole(), "data", directory_links());
   auto files = DataDirectory::open(path);
@@ -220,16 +217,6 @@ int CNode::Impl::run(const Settings& settings) {
   return status;
 }
 
-std::optional<Error> CNode::Impl::define(const Term& name, const Term& flags,
-                                         std::vector<Term> specs) {
-  auto checked = check_init(name, tuple(atom("ok"), tuple(flags, Term::list(std::move(specs)))));
-  if (const Term* reason = std::get_if<Term>(&checked))
-    return Error{"supervisor " + to_text(name, 200) + ": " + to_text(*reason, 1000)};
-  auto& init = std::get<SupervisorInit>(checked);
-  supervisors.push_back({name, LocalDefinition{init.flags, std::move(init.children), nullptr}});
-  return std::nullopt;
-}
-
 // Sets what only a node of its own has options for.
 void CNode::Impl::complete(CompositionConfig& config) {
   config.ring.self = Term::atom(options.name);
@@ -275,14 +262,14 @@ void CNode::define_supervisor(const Term& name, const SupervisorSpec& spec) {
     if (spec.passivate_after)
       flags.emplace_back(atom("passivate_after"), integer(spec.passivate_after->count()));
   }
-  if (const auto error = impl_->define(name, Term::map(std::move(flags)), spec.children))
-    throw std::invalid_argument(error->text);
-}
 
-void CNode::define_supervisor_by_terms(const Term& name, const Term& flags,
-                                       std::vector<Term> specs) {
-  if (auto error = impl_->define(name, flags, std::move(specs)))
-    impl_->malformed = std::move(error);
+  const Term definition = tuple(Term::map(std::move(flags)), Term::list(spec.children));
+  auto checked = check_init(name, ok_answer(definition));
+  if (const Term* reason = std::get_if<Term>(&checked))
+    throw std::invalid_argument("supervisor " + to_text(name, 200) + ": " + to_text(*reason, 1000));
+  auto& init = std::get<SupervisorInit>(checked);
+  impl_->supervisors.push_back(
+      {name, LocalDefinition{init.flags, std::move(init.children), nullptr}});
 }
 
 void CNode::supervisor_from(const Term& name, const Term& module, const Term& node,
@@ -360,18 +347,6 @@ std::future<Answer> CNode::call(const Term& to, const Term& request,
                                 std::chrono::milliseconds timeout) {
   return impl_->ask([=](ProcessContext& context, CallContinuation then) {
     context.call(to, request, {.timeout = detail::saturated(timeout)}, std::move(then));
-  });
-}
-
-void CNode::call_and_continue(const Term& to, const Term& request,
-                              std::chrono::milliseconds timeout,
-                              std::function<void(bool, const Term&)> then) {
-  impl_->driver.post([=, impl = impl_.get()] {
-    impl->in_node([=](ProcessContext& context) {
-      context.call(
-          to, request, {.timeout = detail::saturated(timeout)},
-          [then](ProcessContext&, const CallResult& result) { then(result.ok, result.value); });
-    });
   });
 }
 

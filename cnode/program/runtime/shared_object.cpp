@@ -25,12 +25,7 @@ std::string loader_error() {
   return text == nullptr ? "unknown error" : text;
 }
 
-// ringnode has a SQLite of its own, which workers do not see. Before release 0.6 they could use the
-// system's without linking it.
 void* open_workers(const std::string& file) {
-  if (void* const handle = ::dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL)) return handle;
-  if (loader_error().find("undefined symbol: sqlite3_") != std::string::npos)
-    ::dlopen("libsqlite3.so.0", RTLD_NOW | RTLD_GLOBAL);
   return ::dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
 }
 

@@ -12,7 +12,6 @@ namespace supervisorring {
 namespace {
 
 const Term kRecordsTopic = atom("records");
-constexpr const char* kPagedRows = "paged_rows";
 const Term kStoreTimer = atom("$store_timer");
 // The others may only be starting.
 constexpr int kTicksUntilComplaint = 10;
@@ -112,8 +111,7 @@ void ReplicaDriver::pause_disk(ProcessContext& context, bool is_paused) {
 std::optional<Term::Pair> ReplicaDriver::entry() const {
   if (settings_.has_database) return std::nullopt;
   const Term writer = integer(static_cast<std::int64_t>(replica_->next_dot().writer));
-  // Without the tag, a member of release 0.8 would send all rows of a record in one message.
-  return Term::Pair{kRecordsTopic, tuple(atom(kPagedRows), writer)};
+  return Term::Pair{kRecordsTopic, writer};
 }
 
 Result<bool> ReplicaDriver::on_hello(ProcessContext& context, const Term& node,

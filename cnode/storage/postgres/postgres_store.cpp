@@ -14,8 +14,8 @@ using postgres::row_key;
 
 namespace {
 
-// The target of a handoff presents its hop within this time. An earlier release would let the
-// other side of a partition take the child in between.
+// The target of a handoff presents its hop within this time. Releasing the claim sooner would
+// let the other side of a partition take the child in between.
 constexpr Duration kHopIsPresented = std::chrono::seconds(1);
 // By then a new port program has taken over the tables of all supervisors.
 constexpr Duration kTablesAreTakenOver = std::chrono::seconds(10);

@@ -53,9 +53,7 @@ inline constexpr const char* kCreateTables = R"(
 // Brings the tables from revision 0, which kCreateTables makes, to revision 1. Members refuse
 // another version of the schema, and work with any later revision.
 //
-// A checksum is NULL if a member of revision 0 has written the row last. Only those members set
-// `supervisorring.schema`, so the triggers do not excuse a change by anybody else. They run after
-// the update, since a trigger before it would lock each row first.
+// A checksum is NULL in a row that has not been written since revision 0.
 inline constexpr const char* kReviseTables = R"(
   do $$
   begin
@@ -76,21 +74,6 @@ inline constexpr const char* kReviseTables = R"(
       checksum bytea not null,
       primary key (key, part, name), foreign key (key, part) references states on delete cascade);
     create index side_rows_by_due on side_rows (due, key, part, name) where due <> 0;
-    create function forget_checksum() returns trigger language plpgsql as $body$
-    begin
-      if tg_table_name = 'states' then
-        update states set checksum = null where key = new.key and part = new.part;
-      else
-        update epochs set checksum = null where key = new.key;
-      end if;
-      return null;
-    end $body$;
-    create trigger written_by_revision_0 after update of state on states for each row
-      when (new.checksum = old.checksum and current_setting('supervisorring.schema', true) <> '')
-      execute function forget_checksum();
-    create trigger written_by_revision_0 after update of epoch on epochs for each row
-      when (new.checksum = old.checksum and current_setting('supervisorring.schema', true) <> '')
-      execute function forget_checksum();
   end $$)";
 
 // Brings the tables to revision 2, which works through a pooler. All other members wait while this
@@ -151,17 +134,6 @@ inline constexpr const char* kReviseForPoolers = R"(
       insert into changes values ($1, $2) on conflict do nothing;
       perform pg_notify(current_schema(), encode($1, 'hex'));
     end $body$;
-    create function record_change() returns trigger language plpgsql as $body$
-    begin
-      insert into changes values (coalesce(new.key, old.key), 0) on conflict do nothing;
-      return null;
-    end $body$;
-    create trigger changed_by_revision_0 after insert or delete or update of spec, claim
-      on children for each row when (current_setting('supervisorring.schema', true) <> '')
-      execute function record_change();
-    create trigger changed_by_revision_0 after insert or update of epoch
-      on epochs for each row when (current_setting('supervisorring.schema', true) <> '')
-      execute function record_change();
   end $$)";
 
 // A table without a primary key needs this to be updated while a publication includes it.

@@ -1,6 +1,7 @@
 #include "supervision/member/peer_process.h"
 
 #include <algorithm>
+#include "cluster/member/release.h"
 
 #include "cluster/member/nano_ring.h"
 #include "cluster/member/requests.h"
@@ -271,12 +272,11 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
     hello.key = peer->second.key;
     if (peer->second.is_outdated) hello.supervisors.clear();
   }
-  // Without this, a member of release 0.8 would take this one for outdated.
-  std::vector<Term::Pair> entries{{atom("rows"), Term::boolean(true)}};
+  // Release 0.9 sends a large state only to a member that has `pieces`.
+  std::vector<Term::Pair> entries{{atom("release"), to_term(kThisRelease)},
+                                  {atom("pieces"), Term::boolean(true)}};
   for (const PeerTopic* topic : parts_.topics)
     if (auto entry = topic->entry()) entries.push_back(std::move(*entry));
-  // Release 0.8 takes the state of a handoff only in one message.
-  entries.emplace_back(atom("pieces"), Term::boolean(true));
   hello.entries = Term::map(std::move(entries));
   context.send(tuple(kPeerName, node), encode_peer_message({context.self(), std::move(hello)}));
 }
@@ -390,17 +390,16 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   peer.hello = hello;
   peer.hello->entries = Term();  // the topics keep what they need of them
   peer.legacy = false;
-  const Term* const setting = hello.entries.find("setting");
-  peer.is_outdated = setting == nullptr;
+  peer.is_outdated = release_in(hello.entries) < kOldestPeer;
   if (peer.is_outdated) {
     peer.hello->supervisors.clear();
     peer.hello->members.clear();
     peer.hello->named.emplace();
   }
+  const Term* const setting = hello.entries.find("setting");
   peer.partitions_setting = setting != nullptr ? read_policy(*setting) : peer.policy();
   const Term* const store = hello.entries.is_map() ? hello.entries.find("store") : nullptr;
   peer.store = store ? *store : Term();
-  peer.takes_pieces = hello.entries.find("pieces") != nullptr;
   tell_gate(node);
   if (!hello.answer) send_hello(context, node, true);
   // A hello on a new connection cancels what was said on the one before.

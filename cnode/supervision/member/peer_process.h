@@ -6,7 +6,7 @@
 // libraries. Messages about children go to the child manager of their supervisor. Grammar:
 // cluster/member/peer_messages.h.
 //
-// A member whose hello lacks `setting` is outdated: it runs a release before 0.8. Only its hello
+// A member of a release before kOldestPeer (cluster/member/release.h) is outdated. Only its hello
 // and its gossip are read, and each side sees the other without supervisors, so that neither hands
 // it a child.
 #pragma once

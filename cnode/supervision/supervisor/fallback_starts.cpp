@@ -78,10 +78,8 @@ void FallbackStarts::ask_all(ProcessContext& context, const Term& module) {
 
 void FallbackStarts::ask(ProcessContext& context, const Term& module, const Term& node,
                          Duration timeout, CallContinuation then) {
-  const auto answered = [=, this, then = std::move(then)](ProcessContext& own, CallResult answer) {
-    // Release 0.8 lacks runs_module/1.
-    if (!may_decline() && !answer.value.is_atom("timeout") && !answer.value.is_atom("noconnection"))
-      answer.ok = true;
+  const auto answered = [=, this, then = std::move(then)](ProcessContext& own,
+                                                          const CallResult& answer) {
     const bool has_module = answer.value.is_tagged("module", 2) || answer.value.is_atom("true");
     if (answer.ok) modules_[module][node] = has_module ? HasModule::yes : HasModule::no;
     then(own, answer);

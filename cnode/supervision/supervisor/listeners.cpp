@@ -59,7 +59,6 @@ class InstanceAnnouncer final : public Process {
     context.monitor(pid_);
   }
 
-  // This is a plain message, because an unknown cast crashes the notifier of an older release.
   void announce_stop(ProcessContext& context, const Term& notifier) const {
     context.send(notifier, tuple(atom("stopped"), child_.id, pid_));
     context.exit(atom("normal"));

@@ -26,10 +26,6 @@ void ManagerProcess::started(ProcessContext& context) {
     sup_->manager =
         std::make_unique<ChildManager>(sup_->name, context.node_name(), context.random() >> 2);
   sup_->manager->handoffs().source().set_migrate_timeout(parts_.settings.migrate_timeout());
-  sup_->manager->handoffs().source().set_takes_pieces([&peers = parts_.peers](const Term& node) {
-    const PeerInfo* const peer = peers.find(node);
-    return peer != nullptr && peer->takes_pieces;
-  });
   sup_->manager->starts().set_limit(parts_.settings.max_starts());
   sup_->manager->handoffs().source().window().set_base(parts_.settings.max_paused);
   sup_->manager->handoffs().schedule().set_rate(&parts_.move_rate);

@@ -31,8 +31,6 @@ constexpr Duration kHandlersCountFor = std::chrono::milliseconds(10);
 // Each listing names the busy queues, so a server with more of them is listed less often.
 constexpr std::size_t kManyBusyQueues = 1'024;
 constexpr Duration kWakeAgainAfter = std::chrono::milliseconds(100);
-// A page of a restore is written by then, or has failed.
-constexpr Duration kRestorePause = std::chrono::seconds(5);
 
 // Each receipt is a queue of its own, but one delivery checks all those of a listing.
 std::vector<DueQueue> with_receipts_joined(std::vector<DueQueue> listed) {
@@ -140,19 +138,6 @@ Store::Answer Dispatcher::watching(ProcessContext& context, const ChildKey& chil
   };
 }
 
-void Dispatcher::restoring(ProcessContext& context, std::span<const BackupRecord> records) {
-  const auto has_rows = [](const BackupRecord& record) {
-    return std::ranges::any_of(record.side_rows,
-                               [](const auto& row) { return kind_of_row(row.name).has_value(); });
-  };
-  if (context.time().now >= restored_at_ && std::ranges::none_of(records, has_rows)) return;
-  await_restore(context);
-  const Term sender = context.whereis(kPeerName).value_or(context.self());
-  for (const auto& [node, peer] : peers_.connected)
-    if (peer.hello)
-      context.send(tuple(kPeerName, node), peer_message(sender, tuple(atom("restoring"))));
-}
-
 std::optional<Result<bool>> Dispatcher::handle(ProcessContext& context, const Term& node,
                                                const Term& body) {
   if (suspects_.handle(context, node, body)) return Result<bool>(true);
@@ -160,16 +145,7 @@ std::optional<Result<bool>> Dispatcher::handle(ProcessContext& context, const Te
     settings_.host->dead_letter(body[1]);
     return Result<bool>(true);
   }
-  if (!body.is_tagged("restoring", 1)) return std::nullopt;
-  await_restore(context);
-  return Result<bool>(true);
-}
-
-void Dispatcher::await_restore(ProcessContext& context) {
-  restored_at_ = context.time().now + kRestorePause;
-  senders_.clear();
-  audit_.rows_arrived(restored_at_);
-  scanner_.rewind();
+  return std::nullopt;
 }
 
 void Dispatcher::abandon_deliveries(ProcessContext& context) {
@@ -229,7 +205,6 @@ void Dispatcher::clock_stepped(ProcessContext& context) {
 }
 
 void Dispatcher::found(ProcessContext& context, const std::vector<Store::Due>& page) {
-  if (context.time().now < restored_at_) return;
   for (const auto& [row, child] : page) {
     const Term server = tuple(child.supervisor, child.id);
     const auto kind = kind_of_row(row.name);
@@ -276,7 +251,7 @@ void Dispatcher::advance(ProcessContext& context) {
   const Instant now = context.time().now;
   if (!can_work() || is_barred_(now)) return;
   if (now < scan_at_) wake_at(context, scan_at_ - now);
-  else if (now >= restored_at_ && alarms_.size() < kMaxAlarms - kAlarmsOfScan)
+  else if (alarms_.size() < kMaxAlarms - kAlarmsOfScan)
     scanner_.scan(context, DueScanner::Crowded{alarms_.size() >= kAlarmsOfScan});
   std::erase_if(waking_, [&](const WakeupPtr& wakeup) {
     return wakeup->phase == Wakeup::Phase::over || now >= wakeup->counts_until ||

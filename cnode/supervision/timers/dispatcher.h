@@ -48,9 +48,6 @@ class Dispatcher final : public PeerTopic {
   Store::Answer watching(ProcessContext&, const ChildKey&, Role, const Commit&, Store::Answer then);
   // The server has been deleted, and is not to be activated for a timer that it had.
   void forget(const ChildKey& server) { take_alarm(tuple(server.supervisor, server.id)); }
-  // A page of a backup is about to be restored. A message that it brings could create a target that
-  // a later page has, so no member reads the index until the pages have stopped coming.
-  void restoring(ProcessContext&, std::span<const BackupRecord>);
   // A restore begins or ends. The deliveries that are under way carry old states.
   void abandon_deliveries(ProcessContext&);
   // No delivery begins while the function returns true. Those under way go on.
@@ -105,7 +102,6 @@ class Dispatcher final : public PeerTopic {
 
   bool can_work() const;
   void follow_placements(ProcessContext&);
-  void await_restore(ProcessContext&);
   void found(ProcessContext&, const std::vector<Store::Due>&);
   void set_alarm(ProcessContext&, const Term& server, WallMs due, WallMs confirmed = {});
   WallMs take_alarm(const Term& server);
@@ -149,7 +145,7 @@ class Dispatcher final : public PeerTopic {
   std::function<bool(Instant)> is_barred_ = [](Instant) { return false; };
   std::uint64_t pauses_ = 0;
   std::optional<std::pair<Instant, Term>> timer_;
-  Instant scan_at_{}, restored_at_{};
+  Instant scan_at_{};
   Agenda agenda_;
   std::unordered_map<Term, Alarm> alarms_;  // by server
   OrderedTable<Term, WakeupPtr> wakeups_;   // by server

@@ -47,15 +47,6 @@ void ActorBase::note_handler(bool only_reads, bool is_coroutine) {
   if (runner != nullptr) runner->note_handler(only_reads, is_coroutine);
 }
 
-void ActorBase::warn_of_hook(std::string text) {
-  if (ChildStrand::runs_any()) process().log(Severity::warning, std::move(text));
-}
-
-void ActorBase::note_missing_setup() {
-  if (ChildStrand::runs_any())
-    process().log(Severity::info, "setup is not called, since this final class has no public one");
-}
-
 void ActorBase::run(Task<> handler) {
   if (handler_) throw std::logic_error("a handler was started while another one is suspended");
   ChildStrand::running().before_coroutine();

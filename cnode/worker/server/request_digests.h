@@ -2,8 +2,8 @@
 // erl/server/supervisorring_digests.erl is the same on a BEAM.
 //
 // A digest is four bytes of a hash of the key, and four of the request. Those of the last 64 keys
-// are the reply of the entry '$digests', the newest first, which older releases simply let expire.
-// The two languages hash differently, so neither finds the keys of the other.
+// are the reply of the entry '$digests', the newest first. C++ hashes with XXH3. Erlang and
+// release 0.9 hash differently, so their keys are not found, which costs only a warning.
 #pragma once
 
 #include "worker/server/request_table.h"

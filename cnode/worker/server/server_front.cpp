@@ -267,7 +267,7 @@ void ServerFront::activated(ProcessContext& context) {
 void ServerFront::advance(ProcessContext& context) {
   if (const std::uint64_t count = ledger_.take_due_effects(); count > 0)
     child_.strand_->push_urgent(child_event::EffectsDue{count});
-  // In release 0.4 such a write stored the initial state, and so started the timers of setup().
+  // A blank write stores no state, and so starts no timer of setup().
   if (ledger_.is_blank() && !awaits_erasure_) warn_of_held_posts(context);
   await_erasure(context);
   send_acks(context);

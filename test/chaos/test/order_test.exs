@@ -33,7 +33,7 @@ defmodule Chaos.OrderTest do
     assert judge.(Map.put(first, :failure, :timeout)) == []
   end
 
-  test "until an upgrade has ended, only casts that do not wait keep their order" do
+  test "casts keep their order in an upgrade too" do
     upgrade = %{type: :plan, at: -1, plan: %{plan(:quorum, :server_none) | test: :upgrade}}
 
     judge = fn name, event ->
@@ -42,7 +42,7 @@ defmodule Chaos.OrderTest do
       violated(:quorum, :server_none, [{event, [:a]}], [upgrade, casts, runs])
     end
 
-    assert judge.(:cast, :upgrade) == []
+    assert judge.(:cast, :upgrade) == [:order]
     assert judge.(:async_cast, :upgrade) == [:order]
     assert judge.(:cast, :crash) == [:order]
   end

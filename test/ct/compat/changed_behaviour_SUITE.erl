@@ -1,4 +1,4 @@
-%% A program of release 0.4 gets its old result, or one warning where that has changed.
+%% Results that could surprise a program, and the one warning that some of them get.
 -module(changed_behaviour_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 
@@ -27,11 +27,8 @@ a_struct_gains_fields(_Config) ->
          || Id <- [1, 2]]
     end,
     in(A, fun() -> Visit(), Visit() end),
-    ?assertEqual([], dropin_kit:lines(A, "activate/2")),
     ?assertMatch([{[#{cents := 0}], ok}, _],
-                 in(A, fun() -> Define(", cents => 0, visits => 7"), Visit() end)),
-    [Warning] = dropin_kit:lines(A, "activate/2"),
-    ?assertMatch({match, _}, re:run(Warning, "cents,visits.*upgrade/2")).
+                 in(A, fun() -> Define(", cents => 0, visits => 7"), Visit() end)).
 
 a_keyed_retry_gets_its_failure(_Config) ->
     warns_once("a new attempt needs a new key", fun(Sup, Number) ->

@@ -1,5 +1,5 @@
-%% Members of the releases before 0.8 are kept apart, and upgrade with a stop. Such a member is
-%% played by the legacy gossip and a process that says that release's hello.
+%% Members of the releases before 0.9 are kept apart, and upgrade with a stop. Such a member is
+%% played by the legacy gossip and a process that says the hello of 0.8.
 -module(outdated_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 
@@ -13,7 +13,7 @@
 -define(QUORUM, #{join => connected, partitions => quorum, cluster_size => 3}).
 -define(KEEP_ALL, #{join => connected, partitions => keep_all}).
 -define(IDS, lists:seq(1, 20)).
--define(ADVICE, " runs a release before 0.8 (upgrade all members to 0.8 first, or stop them all").
+-define(ADVICE, " runs a release before 0.9 (upgrade all members to 0.9 first, or stop them all").
 
 suite() -> [{timetrap, {seconds, 90}}].
 
@@ -21,33 +21,23 @@ all() ->
     [under_quorum, under_keep_all, voters_of_0_3_upgrade_with_a_stop, with_postgres_under_quorum,
      with_postgres_under_keep_all, a_schema_in_use_by_0_3_keeps_its_version].
 
-under_quorum(_Config) -> kept_apart(?QUORUM, hellos()).
-under_keep_all(_Config) -> kept_apart(?KEEP_ALL, hellos()).
+under_quorum(_Config) -> kept_apart(?QUORUM).
+under_keep_all(_Config) -> kept_apart(?KEEP_ALL).
 with_postgres_under_quorum(_Config) -> with_postgres(?QUORUM, "quorum").
 with_postgres_under_keep_all(_Config) -> with_postgres(?KEEP_ALL, "keep_all").
 
-%% Releases before 0.3 could not use PostgreSQL.
 with_postgres(Env, Database) ->
     Url = postgres_kit:url(postgres_kit:start(Database)),
-    kept_apart(Env#{store => Url},
-               [{Name, Hello#{store => postgres}} || {Name, Hello} <- lists:nthtail(2, hellos())]).
+    kept_apart(Env#{store => Url}).
 
-hellos() ->
-    [{"release1", #{features => [ask, members, drain, cordon, news, digest, gate]}},
-     {"release2", #{key => make_ref()}},
-     {"release3", #{key => make_ref(), views => 7, features => [ask, members, drain]}},
-     {"release4", #{key => make_ref(), views => 7, cluster => {0, unfounded}}},
-     {"release5", #{key => make_ref(), views => 7, cluster => {0, unfounded}, amends => true}},
-     {"release6", #{key => make_ref(), views => 7, cluster => {0, unfounded}, amends => true,
-                    census => true}},
-     {"release7", #{key => make_ref(), views => 7, cluster => {0, unfounded}, census => true,
-                    rows => true, stops_servers => true}}].
-
-kept_apart(#{partitions := Policy} = Env, Hellos) ->
+kept_apart(#{partitions := Policy} = Env) ->
     [#{node := Node} = First | _] = Members = embedded_kit:ring(["x", "y"], Env),
     [1 = call(First, Id, {add, 1}) || Id <- ?IDS],
     Voters = status(First, voters),
-    Outdated = [join(Name, Hello#{partitions => Policy}, Node) || {Name, Hello} <- Hellos],
+    Hello = #{key => make_ref(), views => 7, cluster => {0, unfounded}, rows => true,
+              partitions => Policy, setting => Policy},
+    Store = maps:from_list([{store, postgres} || is_map_key(store, Env)]),
+    Outdated = [join("old", maps:merge(Hello, Store), Node)],
     Pairs = [{Member, Old} || Member <- Members, Old <- Outdated],
     [eventually(fun() -> length(advice(Member, Old)) end, 1, 30000) || {Member, Old} <- Pairs],
     [in(Old, fun() -> meddle(To) end) || {#{node := To}, Old} <- Pairs],
@@ -72,7 +62,7 @@ a_newcomer_is_refused(Env, Node) ->
         ++ [Arg || #{partitions := quorum} <- [Env], Arg <- ["--partitions", "quorum"]]
         ++ [Arg || #{store := Url} <- [Env], Arg <- ["--store", Url]],
     {Status, Text} = ring_cluster:command(ring_cluster:run_args("z") ++ Args),
-    ?assert(Status > 0 andalso has(Text, "not joining: .*runs a release before 0.8"), Text).
+    ?assert(Status > 0 andalso has(Text, "not joining: .*runs a release before 0.9"), Text).
 
 %% Their file `views' has neither replica ids nor the cluster's id.
 voters_of_0_3_upgrade_with_a_stop(_Config) ->

@@ -21,9 +21,9 @@ the_users_modules_are_documented(_Config) ->
 
 %% `Supervisorring' lacked `leave' and `status', which `:supervisorring' has.
 elixirs_module_has_all_functions(_Config) ->
-    OfClients = [{resolve_id, 2}, {locate, 2}, {place, 2}, {definition, 1}, {store, 1},
+    OfClients = [{locate, 2}, {place, 2}, {definition, 1}, {store, 1},
                  {stored_page, 2}, {may_repeat, 2}, {cluster, 1}, {keep_child, 3},
-                 {forget_child, 2}, {identify, 2}, {states_page, 2}, {carry_out_removal, 2},
+                 {forget_child, 2}, {states_page, 2}, {carry_out_removal, 2},
                  {call_outcomes, 2}, {is_serving, 0}, {owners, 1},
                  {find_id, 2}, {ask_encoded, 2}],
     Renamed = #{{'handoff?', 0} => {is_handoff, 0}, {stream, 3} => {fold, 5},

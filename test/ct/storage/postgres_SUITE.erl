@@ -21,7 +21,8 @@ all() ->
      two_sides_never_both_hold_a_child, members_with_other_stores_are_refused,
      a_backup_moves_a_cluster_between_stores, a_newer_schema_is_left_alone,
      a_wrong_url_is_refused_without_its_password, the_first_schema_opens, revision_1_opens,
-     revision_2_opens, an_epoch_that_arrives_after_the_handoff_counts,
+     revision_2_opens,
+     the_schema_of_0_9_opens, an_epoch_that_arrives_after_the_handoff_counts,
      a_booting_member_has_no_other_store, a_spec_is_written_with_its_claim].
 
 init_per_testcase(_Case, Config) -> [{server, postgres_kit:start("database")} | Config].
@@ -256,6 +257,7 @@ the_first_schema_opens(Config) ->
 %% Its checksums have to be those that this release computes. Child 1 has a side row.
 revision_1_opens(Config) -> opens(Config, "store-1/postgres-revision-1.sql").
 revision_2_opens(Config) -> opens(Config, "store-1/postgres-revision-2.sql").
+the_schema_of_0_9_opens(Config) -> opens(Config, "release-0.9/postgres.sql").
 
 opens(Config, Name) ->
     Fixture = store_kit:fixture(Name),

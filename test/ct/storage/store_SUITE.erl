@@ -26,7 +26,7 @@ all() ->
      the_last_member_to_leave_for_good_keeps_its_data, renamed_members_keep_their_votes,
      a_backup_is_restored_into_another_cluster, a_restore_replaces_states_only_if_it_is_told_to,
      a_damaged_backup_changes_nothing, the_data_of_0_2_opens,
-     the_data_of_0_2_opens_after_a_kill, the_first_formats_open].
+     the_data_of_0_2_opens_after_a_kill, the_first_formats_open, the_data_of_0_9_opens].
 
 %% Restarts
 
@@ -228,3 +228,14 @@ the_first_formats_open(_Config) ->
          ?assertEqual([1 || _ <- ?IDS], counts(Member)),
          ?assertEqual(binary:copy(<<"picture">>, 100), call(Member, 2, {restored, picture}))
      end || Member <- [start("store1", #{}), Restored]].
+
+%% The cluster has been recovered, so its directory has a lineage.
+the_data_of_0_9_opens(_Config) ->
+    #{node := Node} = Restored = start("store2", #{}),
+    {0, _} = command(Node, ["restore", fixture("release-0.9/backup")]),
+    ?assertEqual([2 || _ <- ?IDS], counts(Restored)),
+
+    copy_fixture("release-0.9/data", "store1"),
+    copy_fixture("release-0.9/superseded", "store3"),
+    [?assertEqual([Count || _ <- ?IDS], counts(start(Name, #{})))
+     || {Name, Count} <- [{"store1", 2}, {"store3", 1}]].

@@ -37,7 +37,16 @@ backup_of({Sup, _} = Id, Cursor) ->
         Record -> Record
     end.
 
-restore(Record) -> {ok, 0} = supervisorring:store({import, [Record], true}).
+restore(Record) ->
+    Step = fun(Name) ->
+        eventually:eventually(fun() -> supervisorring:store({restore, Name}) end, ok, 30000)
+    end,
+    %% The kinds of servers are tested side by side, and a ring has one pause.
+    global:trans({restore, self()}, fun() ->
+        Step(pause),
+        {ok, 0} = supervisorring:store({import, [Record], true}),
+        Step(resume)
+    end, [node()]).
 
 store_rows(Id, Rows) -> store_record(Id, {'$server', 1, 1, #{count => 0}, 0, #{}}, Rows).
 

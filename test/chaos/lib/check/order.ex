@@ -13,7 +13,6 @@ defmodule Chaos.Check.Order do
 
     for requests <- by_caller(history),
         %{value: value} = request <- requests,
-        not amid_upgrade?(history, request),
         %{value: next_value} when next_value > value <- requests,
         run = runs[value],
         next_run = runs[next_value],
@@ -28,15 +27,6 @@ defmodule Chaos.Check.Order do
     |> Enum.group_by(&{&1.member, &1.caller})
     |> Map.values()
   end
-
-  # Release 0.8 keeps the order only of casts that do not wait, as a caller and as an owner.
-  defp amid_upgrade?(%{plan: %{test: test}} = history, %{name: :cast} = request)
-       when test != :chaos do
-    upgrades = Enum.filter(history.rounds, &Round.has?(&1, [:upgrade, :roll, :rename]))
-    Enum.any?(upgrades, &(request.began < &1.ended))
-  end
-
-  defp amid_upgrade?(_history, _request), do: false
 
   # Amid a fault, a fenced instance may still handle its mailbox after its successor has started.
   defp must_be_ordered?(history, request, run, next_run) do

@@ -1,8 +1,6 @@
 // What probes, metrics and the JSON say of a status.
 #include "api/http/site.h"
 
-#include <prometheus/text_serializer.h>
-
 #include "api/http/exposition.h"
 #include "term_test_kit.h"
 
@@ -58,24 +56,31 @@ TEST(HttpSite, MetricsHaveTheRingAndEachSupervisor) {
 }
 
 TEST(HttpSite, NoSeriesIsRepeated) {
-  prometheus::ClientMetric metric;
-  metric.label = {{"id", "cut short..."}};
-  EXPECT_EQ(exposition({{"m", "h", prometheus::MetricType::Gauge, {metric, metric}}}),
-            exposition({{"m", "h", prometheus::MetricType::Gauge, {metric}}}));
+  const Metric metric{{{"id", "cut short..."}}};
+  EXPECT_EQ(exposition({{"m", "h", MetricType::gauge, {metric, metric}}}),
+            exposition({{"m", "h", MetricType::gauge, {metric}}}));
 }
 
-TEST(HttpSite, MetricsReadAsThePrometheusLibraryWritesThem) {
-  using prometheus::ClientMetric, prometheus::MetricType;
-  std::vector<prometheus::MetricFamily> families(3);
-  families[0] = {"a_total", "What a is", MetricType::Counter, std::vector<ClientMetric>(2)};
-  families[0].metric[0].counter.value = 12'345'678;
-  families[0].metric[1].label = {{"sup", "a\"b\\c\nd"}, {"state", "up"}};
-  families[1] = {"b", "What b is", MetricType::Gauge, std::vector<ClientMetric>(1)};
-  families[1].metric[0].gauge.value = 0.1;
-  families[2] = {"c_seconds", "What c is", MetricType::Histogram, std::vector<ClientMetric>(2)};
-  families[2].metric[0].histogram = {5, 1e-7, {{1, 0.005}, {4, 2.5}}};
-  families[2].metric[1].label = {{"sup", "a"}};
-  EXPECT_EQ(exposition(families), prometheus::TextSerializer().Serialize(families));
+TEST(HttpSite, MetricsHaveTheTextFormatOfPrometheus) {
+  const Metric odd{{{"sup", "a\"b\\c\nd"}, {"state", "up"}}, 12'345'678};
+  const Metric durations{{{"sup", "a"}}, 5, 1e-7, {{0.005, 1}, {2.5, 4}}};
+  EXPECT_EQ(exposition({{"a_total", "What a is", MetricType::counter, {odd}},
+                        {"b", "What b is", MetricType::gauge, {Metric{{}, 0.1}}},
+                        {"c_seconds", "What c is", MetricType::histogram, {durations}}}),
+            R"(# HELP a_total What a is
+# TYPE a_total counter
+a_total{sup="a\"b\\c\nd",state="up"} 12345678
+# HELP b What b is
+# TYPE b gauge
+b 0.1
+# HELP c_seconds What c is
+# TYPE c_seconds histogram
+c_seconds_count{sup="a"} 5
+c_seconds_sum{sup="a"} 1e-07
+c_seconds_bucket{sup="a",le="0.005"} 1
+c_seconds_bucket{sup="a",le="2.5"} 4
+c_seconds_bucket{sup="a",le="+Inf"} 5
+)");
 }
 
 TEST(HttpSite, JsonHasWhatItKnowsAndTextForTheRest) {

@@ -47,7 +47,7 @@ TEST(ALearner, PassesRequestsOnToAMemberThatHasAView) {
   cluster.rpc("a@h1", "store", {tuple(atom("import"), list({state}), atom("false"))});
   EXPECT_EQ(to_text(cluster.rpc("b@h2", "stored_page", {sup, atom("start")})),
             R"({ok,[<<"c2">>],done})");
-  EXPECT_EQ(cluster.rpc("b@h2", "resolve_id", {sup, id}), tuple(atom("ok"), id));
+  EXPECT_EQ(cluster.rpc("b@h2", "find_id", {sup, id}), tuple(atom("ok"), id));
   EXPECT_TRUE(cluster.rpc("b@h2", "store", {tuple(atom("read"), sup, id)}).is_tagged("ok", 2));
   EXPECT_EQ(cluster.rpc("b@h2", "delete_child", {sup, id}), atom("ok"));
   EXPECT_FALSE(cluster.network().logged("b@h2", "has fetched the children"));

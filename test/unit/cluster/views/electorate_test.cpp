@@ -75,9 +75,9 @@ TEST(VotesOfCNodes, AreNotNeededAtAnyStepWhileMembersDieInTurn) {
     EXPECT_TRUE(view.voters.has_quorum(set_of("qr"))) << to_text(to_term(view.voters));
 }
 
-TEST(VotesOfCNodes, StayWhileAMemberRunsAnEarlierRelease) {
+TEST(VotesOfCNodes, StayWhileAMemberIsUnderKeepAll) {
   MixedRing ring("abpqr", 3);
-  ring.announce("b", Electorate::Kind::earlier_release);
+  ring.announce("b", Electorate::Kind::under_keep_all);
   EXPECT_TRUE(ring.serves("apqr") && ring.serves("abpqr"));
   EXPECT_EQ(ring.voters_at('p'), "abpqr");
 }

@@ -73,13 +73,6 @@ TEST_F(LargeHandoffs, AnInterruptionLeavesTheStateAtTheSource) {
   EXPECT_TRUE(a.pid.is_pid() && a.state == large && !b.candidate.is_pid());
 }
 
-TEST_F(LargeHandoffs, AMemberThatTakesNoPiecesGetsNone) {
-  a.source.set_takes_pieces([](const Term&) { return false; });
-  begin();
-  EXPECT_EQ(run(), "offer b:Start started a:Pause a:Transfer abort a:Resume b:Discard");
-  EXPECT_EQ(outcome(), "the release there takes no state of this size");
-}
-
 // ---- between the languages -------------------------------------------------------------------
 
 TEST(HandoffLanguages, ABeamStateIsReportedUnlessMigrateOrTheStoreCarriesIt) {

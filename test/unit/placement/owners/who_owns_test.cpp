@@ -25,7 +25,7 @@ class WhoOwnsChildren : public SupCluster {
   }
 
   static inline const char* kBeam =
-      "#{setting => none, cluster => {0, unfounded}, kind => beam, format => 25, supervisors => "
+      "#{setting => none, release => {0, 10}, kind => beam, format => 25, supervisors => "
       "['Elixir.S'], "
       "members => #{'Elixir.S' => ";
 
@@ -187,7 +187,7 @@ TEST_F(WhoOwnsChildren, AMemberIsCountedWhenItHasSaidWhatItIs) {
 TEST_F(WhoOwnsChildren, TheFirstRingWaitsForTheKinds) {
   const auto speaks = std::make_shared<bool>(false);
   add_peer("d@h",
-           "#{setting => none, cluster => {0, unfounded}, kind => cnode, format => 25, supervisors "
+           "#{setting => none, release => {0, 10}, kind => cnode, format => 25, supervisors "
            "=> []}",
            speaks);
   add_owning("a@h", "native");

@@ -176,8 +176,9 @@ TEST_F(PortRingTest, ItSaysHelloAsABeam) {
   input("{nodeup, p@h}");
   for (const char* part :
        {"{send,{supervisorring_peer,p@h},{supervisorring_peer,<b@h.3.0>,{hello,1,#{"
-        "cluster => {0,unfounded},deliveries => running,format => 25,key => #Ref<",
-        ">,kind => beam,pieces => true,records => ", ",supervisors => [],views => "})
+        "deliveries => running,format => 25,key => #Ref<",
+        ">,kind => beam,lineage => {0,unfounded,", ",pieces => true,records => ",
+        ",release => {0,10},setting => keep_all", ",supervisors => [],views => "})
     EXPECT_NE(text().find(part), std::string::npos) << text();
 }
 

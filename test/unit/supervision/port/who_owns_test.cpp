@@ -103,7 +103,7 @@ TEST_F(PortWhoOwns, ASuccessorGoesByItsPredecessorsRingUntilItKnowsTheOthers) {
   input("{request, r1, find, [s, a]}");
   EXPECT_TRUE(ordered("{answer, r1, {ok, o@h}}")) << text();
   o_says(
-      "#{setting => none, cluster => {0, unfounded}, kind => cnode, format => 25, supervisors => "
+      "#{setting => none, release => {0, 10}, kind => cnode, format => 25, supervisors => "
       "[s], "
       "members => #{s => native}}");
   EXPECT_EQ(order("owners"), T("{owners, s, [o@h]}"));
@@ -146,7 +146,7 @@ TEST_F(PortWhoOwns, BesideOneOfOursWhoseHelloIsOnItsWayItStarts) {
       ordered("{answer, r1, {error, <<\"the members have not all said yet who they are\">>}}"))
       << text();
   o_says(
-      "#{setting => none, cluster => {0, unfounded}, kind => cnode, format => 25, supervisors => "
+      "#{setting => none, release => {0, 10}, kind => cnode, format => 25, supervisors => "
       "[]}");
   advance(std::chrono::seconds(6));  // it does not say which children it knows
   EXPECT_TRUE(ordered("{supervisor_up, s}")) << text();
@@ -170,7 +170,7 @@ TEST_F(PortWhoOwns, EachChangeOfTheSetsUpMembersIsTold) {
   o_comes_up();
   clear();
   o_says(
-      "#{setting => none, cluster => {0, unfounded}, kind => cnode, format => 25, supervisors => "
+      "#{setting => none, release => {0, 10}, kind => cnode, format => 25, supervisors => "
       "[s], "
       "members => #{s => native}}");
   EXPECT_EQ(order("owners"), T("{owners, s, [o@h]}")) << text();

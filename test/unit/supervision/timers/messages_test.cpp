@@ -314,12 +314,14 @@ TEST_F(SavedMessages, NoMemberDeliversWhileARestoreGoesOn) {
     senders.push_back(to_term(BackupRecord{.child = {target[0], atom("s" + std::to_string(id))},
                                            .value = store::Value::of(external_form(record)),
                                            .side_rows = outbox.side_rows()}));
+  EXPECT_EQ(cluster.rpc(kMember, "store", {T("{restore,pause}")}), atom("ok"));
   EXPECT_EQ(restore(senders), "{ok,0}");
   for (int page = 0; page < 5; ++page) {
     cluster.advance(seconds(4));
     restore({tuple(atom("state"), tuple(atom("counters"), integer(kSenders + page)), record)});
   }
   EXPECT_EQ(restore({tuple(atom("state"), target, record)}), "{ok,0}");
+  EXPECT_EQ(cluster.rpc(kMember, "store", {T("{restore,resume}")}), atom("ok"));
   cluster.advance(seconds(8));
   EXPECT_EQ(std::stoi(ask("c2", "get")), kSenders + 1);
 }

@@ -1,4 +1,4 @@
-// A hook of an Actor is called or reported, and a helper that has its name still compiles.
+// The hooks of an Actor are called. test/compiler/errors.txt has those that could not be.
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -41,49 +41,20 @@ struct Price {
 };
 SR_STATE(Price, 2, cents);
 
-class PrivateHooks : public Actor<PrivateHooks, Price> {
+class PrivateOverride final : public Actor<PrivateOverride, Price> {
  public:
   int cents() const { return state.cents; }
 
  private:
-  void setup();
-  Price upgrade(std::int64_t, const Term&);
-  void activate();
+  InitResult init(const Term&) override {
+    state.cents = 7;
+    return ok();
+  }
 };
-SR_HANDLERS(PrivateHooks, cents);
+SR_HANDLERS(PrivateOverride, cents);
 
-TEST(ActorHooks, PrivateOnesAreLoggedOnceAndRefuseAnOlderState) {
-  EXPECT_EQ(start<PrivateHooks>(), "setup upgrade activate ");
-  EXPECT_EQ(start<PrivateHooks>(), "");
-  EXPECT_TRUE(start<PrivateHooks>("#{cents => 1}").starts_with("{bad_state,"));
-}
-
-struct ListsAField : Actor<ListsAField> {
-  int cents() const { return 0; }
-  std::function<int()> euros;
-};
-SR_HANDLERS(ListsAField, cents, euros);
-
-TEST(ActorHooks, AListedFieldIsLoggedAsNoHandler) { EXPECT_EQ(start<ListsAField>(), "euros "); }
-
-// The using-declarations only keep the compilers from warning.
-class Mistyped final : public Actor<Mistyped, Price> {
- public:
-  int cents() const { return state.cents; }
-  using Actor::conflict;
-  void conflict(Term, int);
-
- private:
-  using Actor::terminate;
-  void terminate();
-  void setup();
-  InitResult init(const Term&) override { return ok(); }
-  Reaction handle_info(const Term& message) override { return Actor::handle_info(message); }
-};
-SR_HANDLERS(Mistyped, cents);
-
-TEST(ActorHooks, AMistypedCallbackIsToldFromAPrivateOverride) {
-  EXPECT_EQ(start<Mistyped>(), "setup terminate conflict ");
+TEST(ActorHooks, ACallbackMayBePrivate) {
+  EXPECT_EQ(TestWorker<PrivateOverride>().call(T("cents")), T("7"));
 }
 
 struct Hookless : Actor<Hookless, Price> {

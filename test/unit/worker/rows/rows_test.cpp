@@ -245,17 +245,6 @@ TEST(Rows, OfAnOlderVersionAreUpgradedAtEachRead) {
   EXPECT_EQ(run(chat, "[{get, lines, 1}, {get, lines, 2}]"), T("[{1, lines, old}, new]"));
 }
 
-struct ForgetfulChat : Actor<ForgetfulChat, Room> {
-  static Term upgrade_row(std::int64_t, std::string_view, const Term& old) { return old; }
-  void ping() {}
-};
-SR_HANDLERS(ForgetfulChat, ping);
-
-TEST(Rows, WarnOfAnUpgradeThatIsNotCalled) {
-  TestWorker<ForgetfulChat> chat{AsServer()};
-  EXPECT_TRUE(chat.logged().at(0).starts_with("upgrade_row is not called"));
-}
-
 // ---- limits and bad input -----------------------------------------------------------------------
 
 TEST(Rows, BeyondALimitFailOnlyTheirRequest) {

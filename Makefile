@@ -302,7 +302,8 @@ sim: setup configure-tests ## simulate SEEDS clusters of each class
 	@cmake --build $(BUILD) -j $(JOBS) --target ringsim
 	@for lives in "--seed 1 $(NODES:%=--nodes %)" "--class killed $(NODES:%=--nodes %)" \
 	  "--class servers" "--class deploys" "--class mixed" "--class bank" "--class durable" \
-	  "--class lasting" "--class disasters" --serverring; \
+	  "--class lasting" "--class disasters" --serverring \
+	  $(foreach class,servers deploys bank durable lasting,"--class $(class) --policy unset"); \
 	do $(BUILD)/test/ringsim $$lives --seeds $(or $(SEEDS),1000) --fresh || exit 1; done
 
 -include test/chaos/chaos.mk

@@ -69,8 +69,9 @@ set(fresh LONG NEEDS main_tests COMMAND $<TARGET_FILE:ringsim> --seeds 0 --fresh
 sr_system_test(ringsim_fresh ${fresh})
 sr_system_test(ringsim_fresh_serverring ${fresh} --serverring)
 sr_system_test(ringsim_fresh_mixed ${fresh} --class mixed --steps 24)
-foreach(class servers deploys bank durable lasting disasters)
-  sr_system_test(ringsim_fresh_${class} ${fresh} --class ${class})
+sr_system_test(ringsim_fresh_disasters ${fresh} --class disasters)
+foreach(class servers deploys bank durable lasting)
+  sr_system_test(ringsim_fresh_${class} ${fresh} --class ${class} --policy unset)
 endforeach()
 
 # ---- Common Test -------------------------------------------------------------------------------

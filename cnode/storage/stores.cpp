@@ -7,7 +7,7 @@ namespace supervisorring {
 std::string BackendCheck::other_store(const Term& node) const {
   const PeerInfo* const there = peers_.find(node);
   if (!there || !(there->hello || there->has_no_such_process)) return "";
-  if (there->is_outdated)
+  if (there->is_outdated())
     return to_text(node) + " runs a release before " + to_text(kOldestPeer) +
            " (upgrade all members to " + to_text(kOldestPeer) +
            " first, or stop them all and then upgrade)";

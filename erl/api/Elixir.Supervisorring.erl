@@ -364,9 +364,10 @@ plan(Changes) -> supervisorring:plan(Changes).
 -spec status() -> term().
 status() -> supervisorring:status().
 
-%% @doc Founds a cluster with this member and those connected to it, unless they know of one. With
-%% `bootstrap: :manual', empty nodes wait for this.
--spec bootstrap() -> ok.
+%% @doc Founds a cluster with this member and those connected to it, unless they know of one. In
+%% production, no state is saved before that. A release with the embedded store returns an error
+%% until `data_dir' is set.
+-spec bootstrap() -> ok | {error, Text :: binary()}.
 bootstrap() -> supervisorring:bootstrap().
 
 %% @doc Hands off all children of this member. It stays up, and gets no children until `undrain/0'

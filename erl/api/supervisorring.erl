@@ -510,11 +510,14 @@ drain() ->
 drain(Options) ->
     supervisorring_member:operate(drain, Options).
 
-%% @doc Founds a cluster with this member and those connected to it, unless they know of one.
--spec bootstrap() -> ok.
+%% @doc Founds a cluster with this member and those connected to it, unless they know of one. A
+%% release with the embedded store returns an error until `data_dir' is set.
+-spec bootstrap() -> ok | {error, Text :: binary()}.
 bootstrap() ->
-    _ = cluster(bootstrap),
-    ok.
+    case cluster(bootstrap) of
+        {error, _} = Refused -> Refused;
+        _OkOrAlreadyFounded -> ok
+    end.
 
 %% @doc The same as `undrain([])'.
 -spec undrain() -> ok.

@@ -25,7 +25,10 @@ start(_Type, _Args) ->
             Role = supervisorring_config:role(),
             _ = Role =:= client andalso supervisorring_config:joins_connected()
                 andalso supervisorring_job:start_distribution(),
-            supervisor:start_link({local, supervisorring_sup}, ?MODULE, {top, Role});
+            case Role =:= client orelse supervisorring_data_dir:check() of
+                {error, _} = Refused -> Refused;
+                _ -> supervisor:start_link({local, supervisorring_sup}, ?MODULE, {top, Role})
+            end;
         {error, _} = Error ->
             Error
     end.

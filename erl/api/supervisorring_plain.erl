@@ -36,7 +36,9 @@ child_spec(Options) ->
 
 -spec start_link([option()]) -> {ok, pid()} | ignore | {error, term()}.
 start_link(Options) ->
-    supervisorring:start_link({local, name(Options)}, ?MODULE, Options).
+    Name = name(Options),
+    supervisorring_connected:join(),
+    supervisorring:start_link({local, Name}, ?MODULE, Options).
 
 name(Options) when not is_list(Options) ->
     error({supervisorring, {expected, "a list of options"}, {got, Options}});

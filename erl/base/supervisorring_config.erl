@@ -4,7 +4,7 @@
 
 -export([role/0, version/0, program/0, program_args/0, program_env/0, join/0, may_join_connected/0,
          log_level/0, lease_ms/0, leave_timeout_ms/0, has_quorum/0, joins_connected/0,
-         risks_split_brain/0, worker_process_args/0]).
+         worker_process_args/0]).
 
 -define(APP, supervisorring).
 
@@ -32,9 +32,17 @@ default_role(JoinsConnected, _IsJob = false) ->
         false -> member
     end.
 
+%% Without `join', a job does so if the release's node holds the data directory. It could save
+%% nothing by itself, and takes a name only as a client.
 -spec joins_connected() -> boolean().
 joins_connected() ->
-    setting(join) =:= connected.
+    case setting(join) of
+        undefined ->
+            supervisorring_job:is_job()
+                andalso (is_alive() orelse supervisorring_data_dir:is_held());
+        Join ->
+            Join =:= connected
+    end.
 
 %% Of this application. Its program has the same one, or refuses to start.
 -spec version() -> binary().
@@ -57,6 +65,7 @@ program_args() ->
     ["port" | supervisorring_settings:flags()] ++ lists:append(Names)
         ++ ["--join-connected" || is_alive(), setting(join) =:= connected]
         ++ ["--hidden" || is_hidden()]
+        ++ ["--bootstrap=auto" || setting(bootstrap) =:= auto]
         ++ ["--bootstrap=manual" || is_alive(), setting(bootstrap) =:= manual]
         ++ ["--no-sync" || setting(sync) =:= false]
         ++ ["--log-level", atom_to_list(log_level())].
@@ -85,13 +94,6 @@ log_level() ->
 has_quorum() ->
     setting(partitions) =:= quorum.
 
-%% Whether this node joins others with the embedded store, and nobody has chosen its policy.
--spec risks_split_brain() -> boolean().
-risks_split_brain() ->
-    Policy = application:get_env(?APP, partitions, nil),
-    (Policy =:= nil orelse Policy =:= undefined) andalso setting(store) =:= "embedded"
-        andalso is_alive() andalso not lists:member(setting(join), [undefined, []]).
-
 %% Members to join the ring by; none for a node without a name, which nobody could reach.
 -spec join() -> [node()].
 join() ->
@@ -103,10 +105,10 @@ listed_to_join() ->
         _ -> []
     end.
 
-%% Whether a DistributedSupervisor has this node join the connected ones.
+%% Whether the start of a supervisor by its options has this node join the connected ones.
 -spec may_join_connected() -> boolean().
 may_join_connected() ->
-    setting(join) =:= undefined andalso (not has_quorum() orelse is_integer(setting(cluster_size))).
+    setting(join) =:= undefined.
 
 is_hidden() ->
     lists:member(init:get_argument(hidden), [{ok, [[]]}, {ok, [["true"]]}]).

@@ -1,50 +1,105 @@
 %% Where this node keeps its files.
 %%
 %% Without `data_dir' that is data/NAME, by the part of the node's name before the @, so that
-%% several nodes can start from one folder. An existing directory comes first, in this order:
+%% several nodes can start from one folder. It is below the working directory or the root of the
+%% release. Files of an earlier release directly in data/ count as this name's.
 %%
-%%   1. this name's, below the working directory or the root of the release;
-%%   2. the one that this node used last, to which a link in the user's state directory leads;
-%%   3. the only one in data/, if the node has been renamed.
+%% Tests get a temporary directory. So does a node without a name whose directory another VM holds,
+%% and it then saves nothing.
 %%
-%% cnode/program/files/default_directory.h does the same for a C node, whose directories have other
-%% names.
-%%
-%% Files of an earlier release directly in data/ count as this name's. The directory of a former
-%% name is renamed. Outside a release it has to be from another host, and a C node takes only one
-%% with its NAME. A new directory inside a release goes below the release's root.
-%%
-%% A node whose `data_dir' has no files yet warns if one of the first two has data. A named release
-%% also keeps the link for a configured directory, so it notices when that setting is lost or
-%% changed. A node with a temporary directory and the embedded store warns that it keeps nothing,
-%% except under `mix test'.
+%% A node does not start empty where its data seems to be close by, since only the user can tell
+%% whether that is so. cnode/program/files/default_directory.h does the same for a C node, whose
+%% directories have other names.
 -module(supervisorring_data_dir).
 
 -include_lib("kernel/include/file.hrl").
 
--export([path/0, was_member/0, release/0, of_serverring/0, of_original/2]).
+-export([check/0, path/0, origin/0, is_held/0, was_member/0, release/0]).
+-export([of_serverring/0, of_original/2]).
 
-%% The path is absolute, and stays the same when the working directory changes. A node without a
-%% name gets a temporary directory, unless it is a release with `data_dir'.
+-type origin() :: chosen | default | in_release | temporary | {held, Directory :: binary()}.
+
+-spec check() -> ok | {error, {invalid_config, data_dir, term(), Expected :: binary()}}.
+check() ->
+    case [Dir || {Path, Why} <- [choose()], not has_files(Path), Dir <- close_by(Path, Why)] of
+        [] ->
+            ok;
+        [Used | _] ->
+            Text = unicode:characters_to_binary(
+                     [Used, " if that has this node's data, or else a new directory"]),
+            logger:error("supervisorring: the node would start empty; set data_dir to ~ts", [Text]),
+            {error, {invalid_config, data_dir, supervisorring_settings:get(data_dir), Text}}
+    end.
+
+%% The user may have named the volume in which the default directory is.
+close_by(Path, chosen) ->
+    lists:filter(fun has_files/1, [filename:join(Path, node()), named(Path)])
+        ++ of_former_name(Path);
+close_by(_Path, Origin) when Origin =:= default; Origin =:= in_release ->
+    [Dir || is_alive(), Dir <- last_used() ++ lists:flatmap(fun of_former_name/1, roots())];
+close_by(_Path, _Temporary) ->
+    [].
+
+%% The path is absolute, and stays the same when the working directory changes.
 -spec path() -> binary().
-path() ->
+path() -> element(1, chosen()).
+
+-spec origin() -> origin().
+origin() -> element(2, chosen()).
+
+-spec is_held() -> boolean().
+is_held() -> is_tuple(origin()).
+
+chosen() ->
     Key = {node(), setting()},
     case persistent_term:get(?MODULE, none) of
-        {Key, _Configured, Path} ->
-            Path;
+        {Key, Chosen} ->
+            Chosen;
         _ ->
-            Configured = configured(),
-            Path = unicode:characters_to_binary(choose(Configured)),
-            persistent_term:put(?MODULE, {Key, Configured, Path}),
-            Path
+            {Path, Origin} = unless_held(choose()),
+            tell(Path, Origin),
+            persistent_term:put(?MODULE, {Key, {unicode:characters_to_binary(Path), Origin}}),
+            chosen()
     end.
 
-configured() ->
-    case {is_alive(), intended(setting())} of
-        {true, Dir} -> Dir;
-        {false, default} -> temporary;
-        {false, Dir} -> case is_release() of true -> Dir; false -> temporary end
+-spec choose() -> {file:filename(), origin()}.
+choose() ->
+    case {intended(setting()), supervisorring_environment:test_run(), is_alive()} of
+        {default, none, _} -> default();
+        %% A peer node that a test restarts finds its data again.
+        {default, Run, true} -> {filename:join(temporary(Run), node()), temporary};
+        {Dir, Run, IsNamed} when IsNamed; Run =:= none -> {filename:absname(Dir), chosen};
+        {_Dir, _Run, false} -> {temporary(), temporary}
     end.
+
+%% Mix tasks often run beside the project's server. A second node of the same name is an error.
+unless_held({Path, _Origin} = Chosen) ->
+    case not is_alive() andalso has_files(Path) andalso not is_unlocked(Path) of
+        true -> {temporary(), {held, unicode:characters_to_binary(Path)}};
+        false -> Chosen
+    end.
+
+%% A VM that halts leaves its directory behind, and a later one may have the same process id.
+temporary() -> temporary(lists:concat([os:getpid(), "-", os:system_time()])).
+
+temporary(Name) ->
+    filename:absname(filename:join(os:getenv("TMPDIR", "/tmp"), "supervisorring-" ++ Name)).
+
+tell(Path, chosen) ->
+    Dir = intended(setting()),
+    _ = [logger:warning("supervisorring: data_dir ~0tp is taken literally, because that directory "
+                        "has data. To correct it, stop this node and rename the directory to ~ts",
+                        [Dir, case Meant of "" -> named("data"); _ -> Meant end])
+         || Meant <- [supervisorring_typed:path(Dir)], Meant =/= Dir],
+    _ = [logger:warning("supervisorring: this node uses the data directory ~ts, and does not serve "
+                        "its data in ~ts; set data_dir to choose that one", [Path, Former])
+         || not has_files(Path), Former <- lists:sublist(own(), 1)],
+    ok;
+tell(Path, Origin) ->
+    _ = [logger:info("supervisorring: this node starts with the empty data directory ~ts; set "
+                     "data_dir to choose another", [Path])
+         || is_alive(), Origin =/= temporary, not has_files(Path)],
+    ok.
 
 setting() ->
     case supervisorring_settings:get(data_dir) of
@@ -64,49 +119,19 @@ intended(Setting) ->
         {false, _} -> Path
     end.
 
-%% `bin/app eval' may run beside the node that owns the directory.
-is_release() ->
-    not is_mix() andalso env("RELEASE_COMMAND") =/= ["eval"] andalso
-        (env("RELEASE_ROOT") =/= [] orelse code:get_mode() =:= embedded).
-
-%% A VM that halts leaves its directory behind, and a later one may have the same process id.
-choose(temporary) ->
-    _ = [logger:warning("supervisorring: this node has no name, so it keeps no data when it "
-                        "stops. To keep it, start the node with --name or --sname, or as a release "
-                        "with data_dir")
-         || supervisorring_settings:get(store) =:= "embedded", mix_env() =/= test],
-    Name = lists:concat(["supervisorring-", os:getpid(), "-", os:system_time()]),
-    filename:absname(filename:join(os:getenv("TMPDIR", "/tmp"), Name));
-choose(default) ->
-    default();
-choose(Dir) ->
-    _ = [logger:warning("supervisorring: data_dir ~0tp is taken literally, because that directory "
-                        "has data. To correct it, stop this node and rename the directory to ~ts",
-                        [Dir, case Path of "" -> named("data"); _ -> Path end])
-         || Path <- [supervisorring_typed:path(Dir)], Path =/= Dir],
-    Absolute = filename:absname(Dir),
-    warn_of_others(Absolute, [Former || not has_files(Dir), Former <- last_used() ++ own()]),
-    case is_alive() andalso is_release() of
-        true -> remember(Absolute);
-        false -> Absolute
-    end.
-
-warn_of_others(_Dir, []) ->
-    ok;
-warn_of_others(Dir, [Former | _]) ->
-    logger:warning("supervisorring: this node uses the data directory ~ts, and does not serve its "
-                   "data in ~ts; set data_dir to choose that one", [Dir, Former]).
-
 %% Tells whether this named node has been a member under its present name. It changes no file.
 -spec was_member() -> boolean().
 was_member() ->
-    Dirs = case configured() of default -> own() ++ last_used(); Dir -> [Dir] end,
-    lists:member(node(), lists:flatmap(fun members/1, Dirs)).
+    lists:member(node(), members(element(1, choose()))).
 
 %% Called when the application has stopped.
 -spec release() -> ok.
 release() ->
-    _ = [file:del_dir_r(Path) || {_, temporary, Path} <- [persistent_term:get(?MODULE, none)]],
+    _ = case persistent_term:get(?MODULE, none) of
+            {{nonode@nohost, _}, {Path, temporary}} -> file:del_dir_r(Path);
+            {_, {Path, {held, _}}} -> file:del_dir_r(Path);
+            _ -> ok
+        end,
     _ = persistent_term:erase(?MODULE),
     ok.
 
@@ -126,40 +151,9 @@ of_original(Original, Default) ->
         application:load({application, Original, [{vsn, "0"}, {applications, [kernel, stdlib]}]}),
     application:get_env(Original, data_dir, Default).
 
--spec default() -> file:filename().
 default() ->
-    case own() of
-        [Own | _] ->
-            warn_of_others(Own, [Last || Last <- last_used(), inode(Last) =/= inode(Own)]),
-            remember(Own);
-        [] ->
-            remember(other(last_used(), lists:flatmap(fun of_former_name/1, roots())))
-    end.
-
-remember(Dir) ->
-    _ = [{filelib:ensure_dir(Link), file:delete(Link), file:make_symlink(Dir, Link)}
-         || Link <- links(), file:read_link(Link) =/= {ok, Dir}],
-    Dir.
-
-other([Last], _OfFormerName) ->
-    log(warning, "uses ~ts, where it last kept its data", Last),
-    Last;
-other([], [Former | _]) ->
-    log(warning, "takes over ~ts, the data directory of a former node name", Former),
-    Own = named(filename:dirname(Former)),
-    case file:rename(Former, Own) of
-        ok -> Own;
-        {error, _IsAMountPoint} -> Former
-    end;
-other([], []) ->
-    New = named(root_for_new()),
-    log(case lists:member(mix_env(), [dev, test]) of true -> info; false -> warning end,
-        "starts with the empty data directory ~ts", New),
-    New.
-
-log(Level, What, Dir) ->
-    logger:log(Level, "supervisorring: this node " ++ What ++ "; set data_dir to choose another",
-               [Dir]).
+    {hd(own() ++ [named(root_for_new())]),
+     case supervisorring_environment:is_release() of true -> in_release; false -> default end}.
 
 roots() ->
     [filename:absname("data") | [filename:join(Root, "data") || Root <- env("RELEASE_ROOT")]].
@@ -182,27 +176,19 @@ is_inside(Dir, Root) ->
 
 named(Root) -> filename:join(Root, hd(parts(node()))).
 
+%% A node without a name has never had files directly in data/.
 own() ->
     [Dir || Root <- roots(),
-            Dir <- [filename:join(Root, node()), named(Root) | [Root || not is_of_neighbour(Root)]],
+            Dir <- [filename:join(Root, node()), named(Root)
+                    | [Root || is_alive(), not is_of_neighbour(Root)]],
             has_files(Dir)].
 
+%% Release 0.9 has linked each node's directory, and followed that link except under Mix.
 last_used() ->
-    [Dir || Link <- links(), {ok, Dir} <- [file:read_link(Link)], has_files(Dir)].
-
-%% Mix always runs in the project's folder, and two projects may use one node name.
-links() ->
     Homes = env("XDG_STATE_HOME") ++ [filename:join(Home, ".local/state") || Home <- env("HOME")],
-    [filename:join([Home, "supervisorring", node()])
-     || not is_mix(), Home <- lists:sublist(Homes, 1)].
-
-is_mix() -> whereis('Elixir.Mix.ProjectStack') =/= undefined.
-
-mix_env() ->
-    case is_mix() of
-        true -> supervisorring_elixir:call('Elixir.Mix', env, []);
-        false -> none
-    end.
+    [Dir || not supervisorring_environment:is_mix(), Home <- lists:sublist(Homes, 1),
+            {ok, Dir} <- [file:read_link(filename:join([Home, "supervisorring", node()]))],
+            has_files(Dir)].
 
 env(Name) -> [Value || [_ | _] = Value <- [os:getenv(Name)]].
 
@@ -210,6 +196,7 @@ env(Name) -> [Value || [_ | _] = Value <- [os:getenv(Name)]].
 %% directory with an @ and another name belongs to a C node.
 of_former_name(Root) ->
     Names = [Name || File <- filelib:wildcard("*/ring", Root), Name <- [filename:dirname(File)],
+                     Name =/= "nonode",
                      not lists:member($@, Name) orelse
                          lists:prefix(hd(parts(node())) ++ "@", Name)],
     [Dir || [Only] <- [Names], Dir <- [filename:join(Root, Only)],

@@ -9,7 +9,7 @@
 -compile({no_auto_import, [get/1]}).
 
 -type key() :: join | cluster_size | members | program | data_dir | workers | partitions | store
-             | store_schema | sync | list_sync | list_copies | weight | http | log_level
+             | store_schema | sync | list_copies | weight | http | log_level
              | max_concurrent_starts | migrate_timeout_ms | leave_timeout_ms
              | forget_names_after_days | lease_ms | bootstrap | cluster_name.
 -type kind() :: join | nodes | program | path | paths | store | name | address | boolean
@@ -29,17 +29,16 @@
 table() ->
     #{join => {join, undefined},
       cluster_size => {{integer, 1, 4096}, undefined, "--cluster-size"},
-      bootstrap => {{one_of, [auto, manual]}, auto},
+      bootstrap => {{one_of, [auto, manual]}, undefined},
       members => {nodes, []},
       program => {program, undefined},
       data_dir => {path, undefined},
       workers => {paths, supervisorring_workers:discovered(), "--workers"},
-      partitions => {{one_of, [keep_all, quorum]}, keep_all, "--partitions"},
+      partitions => {{one_of, [keep_all, quorum]}, undefined, "--partitions"},
       store => {store, "embedded"},
       store_schema => {name, "supervisorring", "--store-schema"},
       cluster_name => {name, undefined, "--cluster-name"},
       sync => {boolean, undefined, "--sync"},
-      list_sync => {boolean, false, "--list-sync"},
       list_copies => {{integer, 1, 1000}, 2, "--list-copies"},
       weight => {{integer, 1, 16}, 1, "--weight"},
       http => {address, undefined, "--http"},
@@ -59,7 +58,7 @@ check() ->
                     "the keys are ~w", [Key, lists:sort(Keys)])
      || {Key, _} <- application:get_all_env(?APP), not lists:member(Key, Keys ++ ?OTHER_KEYS)],
     Errors = case [Error || Key <- Keys, {error, Error} <- [read(Key)]] of
-                 [] -> missing_cluster_size() ++ missing_quorum();
+                 [] -> missing_quorum();
                  Wrong -> Wrong
              end,
     [logger:error("supervisorring: the configuration key ~p is ~0tP: expected ~ts",
@@ -70,13 +69,8 @@ check() ->
     end.
 
 missing_quorum() ->
-    [{invalid_config, bootstrap, manual, <<":auto, since :manual needs partitions: :quorum">>}
+    [{invalid_config, bootstrap, manual, <<":auto, since :keep_all lets a node run alone">>}
      || {get(bootstrap), get(partitions)} =:= {manual, keep_all}].
-
-missing_cluster_size() ->
-    [{invalid_config, cluster_size, nil,
-      <<"the number of nodes, which join: :connected needs under partitions: :quorum">>}
-     || {get(join), get(partitions), get(cluster_size)} =:= {connected, quorum, undefined}].
 
 %% Returns the key's value in its normal form, or its default. A value that has become wrong since
 %% check/0 counts as none.

@@ -28,7 +28,6 @@
 %% So often may the children crash, in so many seconds.
 -define(MAX_RESTARTS, 100).
 -define(MAX_SECONDS, 1).
--define(JOIN_MS, 2000).
 
 %% Starts the instance; raises `badkey', Elixir's KeyError, where it has no name.
 -spec start_link([option()]) -> {ok, pid()} | ignore | {error, term()}.
@@ -50,33 +49,12 @@ is_option({monitor_nodes, Kind}) -> is_atom(Kind);
 is_option(_Other) -> false.
 
 start(#{name := Sup} = Options) ->
-    try join_connected()
-    catch exit:{{no_program, _}, _} -> ok  % The supervisor's start returns that.
-    end,
+    supervisorring_connected:join(),
     Name = binary_to_atom(<<(atom_to_binary(Sup))/binary, ".DistributedSupervisor">>),
     case supervisor:start_link({local, Name}, ?MODULE, Options) of
         {error, {shutdown, {failed_to_start_child, _Child, Reason}}} -> {error, Reason};
         {ok, _Pid} = Started -> Started;
         {error, _Reason} = Error -> Error
-    end.
-
-%% It waits for the nodes that are connected by now, so that a child that runs there is not started
-%% here again.
-join_connected() ->
-    case supervisorring_config:may_join_connected() of
-        true ->
-            _ = supervisorring_member:request(join_connected, []),
-            Found = supervisorring_remote:multicall(nodes(), erlang, whereis,
-                                                    [supervisorring_peer], ?JOIN_MS),
-            await_up([node(Peer) || {ok, Peer} <- Found, is_pid(Peer)], ?JOIN_MS);
-        false ->
-            ok
-    end.
-
-await_up(Nodes, LeftMs) ->
-    case Nodes -- supervisorring_ring:up() of
-        [_ | _] when LeftMs > 0 -> timer:sleep(10), await_up(Nodes, LeftMs - 10);
-        _ -> ok
     end.
 
 -spec init(#{name := supervisorring:sup(), _ => _}) ->

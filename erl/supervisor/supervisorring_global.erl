@@ -47,7 +47,6 @@ init({Sup, Module, Args}) ->
             Period = check(Flags, Specs),
             _ = supervisorring_on_demand:declare(Sup, Flags),
             supervisorring_module_check:start(Sup, Flags),
-            tell_of_default_policy(Flags),
             is_map(Flags) andalso not maps:get(persist, Flags, true)
                 andalso clear(Sup, Specs, ?CLEAR_WITHIN_MS),
             {ok, {#{strategy => one_for_all, intensity => ?MAX_RESTARTS, period => 2 * Period},
@@ -62,22 +61,6 @@ init({Sup, Module, Args}) ->
         Other ->
             throw({stop, {bad_return, {Module, init, Other}}})
     end.
-
-%% The port program cannot tell the default policy from a chosen one.
-tell_of_default_policy(#{on_demand := _}) ->
-    Key = {?MODULE, default_policy},
-    case supervisorring_config:risks_split_brain() andalso persistent_term:get(Key, new) of
-        new ->
-            persistent_term:put(Key, told),
-            logger:notice("supervisorring: the default partition policy is keep_all. If members "
-                          "serve apart, as in a partition or when they start one by one, a server "
-                          "loses the acknowledged calls of one side. Set partitions to quorum to "
-                          "prevent that, or to keep_all to accept it");
-        _ ->
-            ok
-    end;
-tell_of_default_policy(_Flags) ->
-    ok.
 
 %% OTP's own flags are checked as OTP does.
 without_blanks(#{} = Flags) ->

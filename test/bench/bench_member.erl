@@ -22,7 +22,8 @@ start_member(Dir, Name, More) ->
     {Peer, Member} = start_beam(#{name => Name}),
     {ok, [Application]} = file:consult(os:getenv("BENCH_APPLICATION")),
     DataDir = filename:join(Dir, "member" ++ integer_to_list(erlang:unique_integer([positive]))),
-    Environment = [{program, os:getenv("BENCH_RINGNODE")}, {data_dir, DataDir},
+    %% The rings of the contenders are connected, and have to stay apart.
+    Environment = [{program, os:getenv("BENCH_RINGNODE")}, {data_dir, DataDir}, {join, []},
                    {log_level, warning} | More],
     ok = erpc:call(Member, logger, set_primary_config, [level, none]),
     ok = erpc:call(Member, application, load, [Application]),

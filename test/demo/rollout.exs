@@ -38,7 +38,7 @@ defmodule Rollout do
   defp start_elixir_node do
     {:ok, _} = Node.start(@elixir, :longnames)
     Node.set_cookie(String.to_atom(File.read!("#{dir()}/cookie")))
-    settings = [data_dir: "#{dir()}/elixir", partitions: :quorum, log_level: :error]
+    settings = [data_dir: "#{dir()}/elixir", log_level: :error]
     Application.put_all_env(supervisorring: settings)
     {:ok, _} = Application.ensure_all_started(:supervisorring)
     {:ok, _} = Supervisorring.start_link(name: Counters, on_demand: Counter)
@@ -49,7 +49,7 @@ defmodule Rollout do
     ${CXX:-c++} $CXXFLAGS -std=c++20 -fPIC -shared -I "$1/cnode/include" \\
       "$1/test/demo/counter.cpp" -o "$2/counter.so"
     "$1/priv/ringnode" run --name #{@cpp} --join #{@elixir} --listen 127.0.0.1 \\
-      --cookie-file "$2/cookie" --data-dir "$2/rewritten" --partitions quorum \\
+      --cookie-file "$2/cookie" --data-dir "$2/rewritten" \\
       --supervisor Counters --workers "$2/counter.so" >"$2/rewritten.log" 2>&1 </dev/null &
     echo $! | tee "$2/pids/rewritten"
     """

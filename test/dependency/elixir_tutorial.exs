@@ -2,13 +2,12 @@
 Code.require_file("terminal.exs", __DIR__)
 import ExUnit.Assertions
 
-[new, dependency, config, server, tree, test, nodes, count, node4, ready] =
+[new, dependency, server, tree, test, nodes, count, node4, ready] =
   Enum.map(Terminal.blocks("guides/start/getting-started-elixir.md"), &List.last/1)
 
 Terminal.run(new)
 File.cd!("my_app")
 Terminal.edit("mix.exs", ~r/# \{:dep_from_hexpm.*/, dependency)
-File.write!("config/runtime.exs", config)
 File.write!("lib/counter.ex", server)
 Terminal.edit("lib/my_app/application.ex", ~r/children = \[.*opts\)/s, tree)
 File.write!("test/counter_test.exs", test)

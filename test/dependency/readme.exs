@@ -23,10 +23,10 @@ readme = File.read!(Path.join(__DIR__, "../../README.md"))
 [["cpp", page_class], ["sh", page_node], _release, _c_node] =
   Enum.take(Terminal.blocks("guides/cpp/cpp-workers.md"), -4)
 
-[["elixir config", production], _bootstrap, ["sh", release], ["sh", job]] =
+[["elixir config", production], ["sh", bootstrap], ["sh", release], ["sh", job]] =
   Terminal.blocks("guides/operate/deploying.md")
 
-assert String.starts_with?(production, String.trim(config) <> ",\n  bootstrap: ")
+assert production == config
 [["elixir", classic] | _] = Terminal.blocks("guides/migrate/migrating.md")
 
 # elixir_tutorial.exs continues here, in the project that it has made.
@@ -34,8 +34,6 @@ if not File.exists?("mix.exs") do
   Terminal.run("mix new my_app --sup")
   File.cd!("my_app")
   Terminal.edit("mix.exs", ~r/# \{:dep_from_hexpm.*/, dependency)
-  File.mkdir!("config")
-  File.write!("config/runtime.exs", config)
 end
 
 # The examples are pasted into IEx, so the project starts no supervisor yet.
@@ -105,15 +103,20 @@ Terminal.edit("test/my_app_test.exs", ~r/assert .*/, "assert 1 == #{call}")
 assert Terminal.run("mix test") =~ ~r/ 0 failures|Result: \d+ passed/
 
 # The release, on two hosts. Node.connect/1 stands for the cluster library.
+# Each host has its own /var/lib, for which its working directory stands.
+File.mkdir_p!("config")
+File.write!("config/runtime.exs", String.replace(production, "/var/lib/my_app", "volume"))
 Terminal.run(release)
 File.cd!("_build/prod/rel")
 File.cp_r!("my_app", "second_host")
 host = &[RELEASE_DISTRIBUTION: "name", RELEASE_NODE: "app#{&1}@127.0.0.1"]
 first = Terminal.open("cd my_app && bin/my_app start_iex", host.(1))
-assert Terminal.type(first, call) =~ ~r/^\{:timeout, .*unavailable: ".*cluster_size/
+assert Terminal.type(first, call) =~ ~r/^\{:timeout, .*unavailable: ".*ringnode bootstrap/
 second = Terminal.open("cd second_host && bin/my_app start_iex", host.(2))
 assert Terminal.type(second, ~s[Node.connect(:"app1@127.0.0.1")]) == "true"
-Terminal.eventually(first, ~s[Supervisorring.call(Pages, "page-17", :get) == 0])
+bootstrap = bootstrap |> String.trim() |> String.replace("my_app@10.0.0.4", "app1@127.0.0.1")
+Terminal.run(bootstrap <> " --cookie-file my_app/releases/COOKIE")
+Terminal.eventually(second, "length(Supervisorring.status().voters) == 2")
 assert Terminal.type(first, call) == "1"
 
 # A job, without and with the application's supervision tree
@@ -125,7 +128,7 @@ with_tree =
 
 assert Terminal.run(with_tree, host.(1)) == "3\n"
 assert Terminal.type(second, "Enum.count(NanoRing.all())") == "2"
-assert File.ls!("data") == ["app1"]
+refute File.exists?("data")
 
 # The same release with the steps for TLS
 operations = Enum.map(Terminal.blocks("guides/operate/operations.md"), &List.last/1)
@@ -147,9 +150,18 @@ $new -subj /CN=host -keyout key.pem -out cert.pem -CA ca.pem -CAkey ca.key \
 """)
 
 File.cd!("with_tls")
-[third, fourth] = for n <- [3, 4], do: Terminal.open(variable <> "bin/my_app start_iex", host.(n))
+
+[third, fourth] =
+  for n <- [3, 4] do
+    File.mkdir!("host#{n}")
+    Terminal.open("cd host#{n}\n" <> variable <> "../bin/my_app start_iex", host.(n))
+  end
+
 assert Terminal.type(third, ":init.get_argument(:proto_dist)") =~ "inet_tls"
 Terminal.eventually(fourth, ~s[Node.connect(:"app3@127.0.0.1")])
+assert Terminal.type(third, "Supervisorring.bootstrap()") == ":ok"
 Terminal.eventually(third, ~s[Supervisorring.call(Pages, "page-17", :get) == 0])
+File.cd!("host3")
+job = "../" <> job
 assert Terminal.run(variable <> job, host.(3)) == "1\n"
 assert Terminal.run(variable <> String.replace(job, "eval", "rpc"), host.(3)) == "2\n"

@@ -22,7 +22,7 @@ defmodule WorkersTest do
     File.cd!("my_app")
     edit("mix.exs", ~r/def project do.*?\n  end/s, project)
     [_, config] = Enum.find(Terminal.blocks("README.md"), &(hd(&1) == "elixir config"))
-    write("config/runtime.exs", config)
+    write("config/runtime.exs", String.replace(config, "/var/lib/my_app", "../volume"))
     write("c_src/seats.cpp", seats)
 
     iex = Terminal.open("iex --name dev1@127.0.0.1 -S mix")
@@ -106,6 +106,7 @@ defmodule WorkersTest do
     Terminal.open("#{variables}\n#{c_node}")
 
     script = """
+    :ok = Supervisorring.bootstrap()
     for id <- 1..30, do: 53 = Supervisorring.call(Shows, id, :available, 60_000)
     [_, _] = Enum.uniq(for id <- 1..30, do: node(Supervisorring.whereis(Shows, id)))
     """
@@ -246,7 +247,12 @@ defmodule WorkersTest do
     File.ln_s!("#{@home}/supervisorring", "_checkouts/supervisorring")
     edit("rebar.config", ~r/\{deps, \[\]\}/, "{deps, [supervisorring]}")
     edit("apps/shop/src/shop.app.src", ~r/stdlib/, "stdlib, supervisorring")
-    write("config/vm.args", "-name shop@127.0.0.1\n-setcookie shop\n")
+
+    write(
+      "config/vm.args",
+      "-name shop@127.0.0.1\n-setcookie shop\n-supervisorring bootstrap auto\n"
+    )
+
     write("apps/shop/rebar.config", hooks)
     add_class("apps/shop", "shop")
     write("apps/shop/c_src/value.cpp", "int value() { return OF_PROFILE + OF_SCRIPT; }")

@@ -179,6 +179,7 @@ defmodule TicketShopClusterTest do
     seed = hd(serving() ++ nodes)
     for node <- nodes, do: eventually(fn -> assert connect(node, seed) == true end)
     for node <- nodes, do: eventually(fn -> assert %{active: 3} = supervisors(node) end)
+    if serving() == [], do: assert({_, 0} = ringnode(seed, "bootstrap"))
     for node <- nodes, do: eventually(fn -> assert {_, 0} = ringnode(node, "ready") end)
     :ets.insert(:serving, started)
     nodes
@@ -198,7 +199,7 @@ defmodule TicketShopClusterTest do
 
     command = """
     cd #{node}
-    export HOME="$PWD" XDG_STATE_HOME="$PWD" RELEASE_TMP="$PWD" RELEASE_DISTRIBUTION=name
+    export HOME="$PWD" DATA_DIR="$PWD/data" RELEASE_TMP="$PWD" RELEASE_DISTRIBUTION=name
     export RELEASE_NODE=#{node} RELEASE_COOKIE=#{Node.get_cookie()}
     exec setpriv --pdeathsig KILL ../#{release}/bin/ticket_shop start </dev/null
     """

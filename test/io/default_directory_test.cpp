@@ -12,50 +12,57 @@ namespace {
 
 class DefaultDirectory : public ::testing::Test {
  protected:
-  // Starts and stops a node, and returns the name of the node that has created its directory.
-  std::string creator(const std::string& node, const std::string& root = "data") {
-    const auto chosen =
-        choose_default_directory(node, temporary_.path(root), temporary_.path("links"));
-    warning_ = chosen.warning;
-    const auto directory = DataDirectory::open(chosen.path);
-    if (!directory) return directory.error();
-    std::string first = directory->read("ring")->value_or(node);
-    EXPECT_FALSE(directory->write("ring", first));
-    return first;
+  // Starts and stops a node. Returns its directory below the temporary one, or the error.
+  std::string start(const std::string& node, const std::string& option = "") {
+    const auto chosen = choose_directory(option.empty() ? "" : temporary_.path(option), node,
+                                         temporary_.path("data"), temporary_.path("links"));
+    if (!chosen) return chosen.error();
+    EXPECT_TRUE(DataDirectory::open(chosen->path));
+    return std::filesystem::relative(chosen->path, temporary_.path());
+  }
+  bool names(const std::string& error, const std::string& directory) const {
+    return error.ends_with(
+        temporary_.path(directory) +
+        " seems to have its data. Set --data-dir to the directory that it is to use");
   }
 
   testing::TemporaryDirectory temporary_;
-  std::string warning_;
 };
 
-TEST_F(DefaultDirectory, IsFoundFromAnotherWorkingDirectory) {
-  creator("a@h");
-  EXPECT_TRUE(warning_.starts_with("this node starts with the empty data directory /")) << warning_;
-  creator("a@h", "elsewhere");
-  EXPECT_TRUE(warning_.starts_with("this node uses " + temporary_.path("data/a@h"))) << warning_;
-  creator("a@h");
-  EXPECT_EQ(warning_, "");
+TEST_F(DefaultDirectory, TheOneThatRelease09HasLinkedIsNamed) {
+  start("a@h", "elsewhere");
+  std::filesystem::create_directory(temporary_.path("links"));
+  std::filesystem::create_directory_symlink(temporary_.path("elsewhere"),
+                                            temporary_.path("links/a@h"));
+  EXPECT_TRUE(names(start("a@h"), "elsewhere"));
+  EXPECT_EQ(start("a@h", "data/a@h"), "data/a@h");
+  EXPECT_EQ(start("a@h"), "data/a@h");
 }
 
-TEST_F(DefaultDirectory, FollowsARenamedNode) {
-  creator("a@h1");
-  EXPECT_EQ(creator("a@h2"), "a@h1");
-  EXPECT_EQ(creator("b@h3"), "a@h1");
-  EXPECT_EQ(temporary_.read("data/b@h3/ring"), "a@h1");
+TEST_F(DefaultDirectory, ThatOfAFormerNameIsNamed) {
+  EXPECT_EQ(start("a@h1"), "data/a@h1");
+  EXPECT_TRUE(names(start("a@h2"), "data/a@h1"));
+  EXPECT_TRUE(names(start("b@h3"), "data/a@h1"));
+  EXPECT_EQ(start("a@h2", "data/a@h1"), "data/a@h1");
+}
+
+TEST_F(DefaultDirectory, ANodeDoesNotStartEmptyAboveIt) {
+  start("a@h1");
+  EXPECT_TRUE(names(start("a@h1", "data"), "data/a@h1"));
+  EXPECT_TRUE(names(start("a@h2", "data"), "data/a@h1"));
 }
 
 TEST_F(DefaultDirectory, OfANeighbourIsLeftAlone) {
-  creator("a@h1");
-  EXPECT_EQ(creator("b@h1"), "b@h1");
-  EXPECT_EQ(creator("c@h2"), "c@h2");
-  EXPECT_EQ(creator("b@h2"), "b@h1");
+  start("a@h1");
+  EXPECT_EQ(start("b@h1"), "data/b@h1");
+  EXPECT_EQ(start("c@h2"), "data/c@h2");
 }
 
 TEST_F(DefaultDirectory, OfARunningNodeIsLeftAlone) {
-  creator("a@h1");
+  start("a@h1");
   const auto running = DataDirectory::open(temporary_.path("data/a@h1"));
   ASSERT_TRUE(running);
-  EXPECT_EQ(creator("a@h2"), "a@h2");
+  EXPECT_EQ(start("a@h2"), "data/a@h2");
 }
 
 }  // namespace

@@ -40,8 +40,8 @@ class TypedValues : public ::testing::Test {
     return meant == (time ? integer(time->count()) : atom("error"));
   }
   ChosenDirectory start_in(const std::string& option) {
-    auto chosen =
-        choose_directory(option, "a@h", temporary_.path("data"), temporary_.path("links"));
+    ChosenDirectory chosen =
+        choose_directory(option, "a@h", temporary_.path("data"), temporary_.path("links")).value();
     EXPECT_TRUE(DataDirectory::open(chosen.path));
     return chosen;
   }

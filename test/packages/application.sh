@@ -51,7 +51,6 @@ mix_needs_no_compiler() {
   mkdir config
   cat >config/runtime.exs <<'END'
 import Config
-config :supervisorring, join: :connected, partitions: :quorum, cluster_size: 1
 # config :supervisorring, workers: ["libcounter.so"]
 config :my_app, workers: 4
 END
@@ -76,7 +75,7 @@ rebar_needs_no_compiler() {
   mkdir _checkouts config
   tar -xzf "$archive" -C _checkouts
   echo '{deps, [supervisorring]}.' >rebar.config
-  echo '[{supervisorring, [{join, connected}, {partitions, quorum}, {cluster_size, 1}]},
+  echo '[{supervisorring, [{log_level, warning}]},
          {counter, [{workers, 4}]}].' >config/sys.config
   cat >src/counter.erl <<'END'
 -module(counter).
@@ -165,6 +164,7 @@ cd "$build" && exec ld -r \$parts -o "\$OLDPWD/\$object"
 END
   chmod +x reuse-object
   cd my_app
+  rm -r data
   echo "config :supervisorring, workers: [\"$package/priv/libcounter.so\"]" >>config/runtime.exs
   # The checkout's build may have used lld, which most users lack.
   succeeds PATH="$PATH" CMAKE_CXX_COMPILER_LAUNCHER="$dir/reuse-object" LDFLAGS=-fuse-ld=bfd \

@@ -165,6 +165,7 @@ void define_beam_api(Node& node, const ShimPtr& shim) {
                                     {"undrain", 0u},
                                     {"status", 0u},
                                     {"store", 1u},
+                                    {"cluster", 1u},
                                     {"whereis", 2u},
                                     {"definition", 1u},
                                     {"terminate_child", 2u}})

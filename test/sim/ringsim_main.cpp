@@ -5,7 +5,7 @@
 //     [--class calm|killed|wild|stateful|parted|servers|deploys|mixed|bank|bank-without-receipts
 //              |durable|lasting|disasters]
 //                                        else these follow from the seed
-//     [--policy keep-all|quorum]         what members do in a partition
+//     [--policy keep-all|quorum|unset]   what members do in a partition
 //     [--split]                          great clusters are split in two as well
 //     [--twice] [--trace] [--jobs J]     compare two runs; show all; so many lives at once
 //   ringsim --membership [--kills K] [--cut C] [--loss L]
@@ -71,7 +71,7 @@ std::string text(const char* format, Values... values) {
       "K] [--class "
       "calm|killed|wild|stateful|parted|servers|deploys|mixed|bank|bank-without-receipts|durable"
       "|lasting|disasters] "
-      "[--policy keep-all|quorum] [--split] "
+      "[--policy keep-all|quorum|unset] [--split] "
       "[--fresh] "
       "[--twice] "
       "[--jobs J] [--trace] [--membership [--kills K] [--cut C] [--loss L]] [--serverring] "
@@ -191,6 +191,12 @@ void vary_servers(ScenarioOptions& scenario, const Options& options) {
     scenario.sync = scenario.seed % 2 == 0;
     scenario.clock_faults = scenario.seed % 4 >= 2 && !scenario.lasting;
   }
+  // Recoveries and the votes of C nodes are drawn with a size.
+  scenario.is_unset = options.policy == "unset" && !scenario.disasters && !scenario.mixed;
+  if (scenario.is_unset) {
+    scenario.quorum = scenario.sync = true;
+    scenario.cluster_size = 3;
+  }
   // Such a life costs as much as many others. The simulated BEAM saves no splices.
   scenario.busy = scenario.lasting && scenario.seed % 25 == 0;
   if (scenario.busy) {
@@ -275,7 +281,9 @@ Life life_of(std::uint64_t seed, const Options& options) {
           text("ringsim --seed %llu --nodes %d --legacy %d --beams %d --steps %d --class %s "
                "--policy %s%s",
                number(seed), scenario.nodes, scenario.legacy, scenario.beams, scenario.steps, kind,
-               scenario.quorum ? "quorum" : "keep-all",
+               scenario.is_unset ? "unset"
+               : scenario.quorum ? "quorum"
+                                 : "keep-all",
                scenario.formed && scenario.split ? " --split" : ""),
           scenario};
 }

@@ -34,6 +34,7 @@ SimClusterOptions cluster_options(const ScenarioOptions& life) {
   SimClusterOptions options;
   options.seed = kFormingSeed;
   options.partitions = life.quorum ? PartitionPolicy::quorum : PartitionPolicy::keep_all;
+  options.is_unset = life.is_unset;
   options.strategy = life.strategy;
   // A C node calls the module's migrate/3 only if it has read its definition from a BEAM.
   if (life.beams > 0) options.definition_after = [] { return milliseconds(2); };
@@ -55,7 +56,7 @@ SimClusterOptions cluster_options(const ScenarioOptions& life) {
     options.has_large_states = options.journals;
     options.fetches_whole = life.busy;
     options.passivate_after = life.passivate_after;
-    options.cluster_size = static_cast<std::size_t>(life.cluster_size);
+    options.cluster_size = life.is_unset ? 0 : static_cast<std::size_t>(life.cluster_size);
   }
   options.has_spare = has_spare(life);
   options.trace = life.trace;

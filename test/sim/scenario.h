@@ -79,6 +79,7 @@ struct ScenarioOptions {
   bool disasters = false;  // REQUIRES: `servers` and `quorum`
   int cluster_size = 0;    // of `servers`
   bool quorum = false;     // what a partition does
+  bool is_unset = false;   // Members have no setting. REQUIRES: `servers`, `quorum` and `sync`
   // As in SimClusterOptions.
   bool saves = false, registered = true, stop_first = false, migrates = true;
   bool states_on_disk = false;
@@ -175,6 +176,7 @@ class Scenario {
   void replace_dead_member();
   void restart_member(const std::string& name, Files files);
   void await(const std::string& checker, const Obstacle& obstacle);
+  void bootstrap();
   void await_ready();
   std::map<std::string, Term> statuses();
 

@@ -45,7 +45,8 @@ void Scenario::deploy() {
     start_copy_of(name);
     return scale_down();
   }
-  if (what < 88) {
+  // Clusters that an operator has founded never merge.
+  if (what < 88 && !options_.is_unset) {
     meet_younger_cluster();
     return scale_down();
   }

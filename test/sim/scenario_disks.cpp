@@ -45,6 +45,7 @@ void Scenario::live_with_disk_faults() {
     start(name, Files::kept);
     pass(milliseconds(300));
   }
+  bootstrap();
   increments();
   if (options_.clock_faults) disturb_clocks();
   const int steps_per_episode = options_.lasting ? kStepsPerLastingFault : kStepsPerEpisode;

@@ -42,6 +42,7 @@ void Scenario::live_servers() {
     start(name, Files::kept);
     pass(seconds(1));
   }
+  bootstrap();
   await_ready();
   import_states();
   // The store has 1 to 3 MB, so a copy takes up to six seconds.
@@ -322,6 +323,10 @@ void Scenario::await(const std::string& checker, const Obstacle& obstacle) {
     pass(kProbePeriod);
   }
   disturbances_paused_ = were_paused;
+}
+
+void Scenario::bootstrap() {
+  if (options_.is_unset) cluster_.rpc(random_.one_of(names_), "cluster", {atom("bootstrap")});
 }
 
 void Scenario::await_ready() {

@@ -259,7 +259,10 @@ CompositionConfig SimCluster::configure(const std::string& name,
                                         const std::vector<std::string>& join) {
   CompositionConfig composition;
   composition.ring.self = atom(name);
-  composition.ring.partitions = options_.partitions;
+  composition.ring.partitions = options_.is_unset ? PartitionPolicy::keep_all : options_.partitions;
+  composition.learns_policy = options_.is_unset;
+  composition.ground.is_development = !options_.is_unset;
+  if (bootstrap_ == Bootstrap::manual) composition.options.bootstrap = "manual";
   composition.ring.seed = net_.random();
   composition.rings = rings_;
   for (const std::string& member_to_ask : join)
@@ -285,8 +288,9 @@ CompositionConfig SimCluster::configure(const std::string& name,
     composition.store_limits.page_rows = store::Limits{}.page_rows;
     composition.store_limits.edit_log_bytes = 0;
   }
-  composition.options.list_sync = options_.list_sync.has_value() || options_.sync;
-  composition.states_sync = options_.sync;
+  composition.syncs_specs = options_.list_sync.has_value() || options_.sync;
+  composition.options.sync = composition.syncs_specs && !options_.is_unset;
+  composition.syncs_checkpoints = options_.sync;
   composition.options.cluster_size = static_cast<unsigned>(options_.cluster_size);
   composition.max_paused = options_.max_paused;
   composition.on_ring_change.push_back(
@@ -310,7 +314,7 @@ void SimCluster::start(const std::string& name, const std::vector<std::string>& 
   composition.options.force = how.force;
   composition.ring.format = how.format;
   composition.ring.resume = how.resume;
-  composition.learns_policy = how.learns_policy;
+  composition.learns_policy |= how.learns_policy;
   if (how.learns_policy) composition.ring.partitions = PartitionPolicy::keep_all;
   member.composition =
       std::make_unique<Composition>(node, member.registry, member.runtime, std::move(composition));

@@ -60,7 +60,9 @@ struct SimClusterOptions {
   bool has_large_states = false;  // see counter_state.h
   bool fetches_whole = false;     // A member that catches up gets each state whole, in one page.
   bool has_spare = false;         // C nodes also run a supervisor without children.
-  bool has_conflict = true;       // The C++ counters merge their states.
+  // Members are in production and have no setting, so `partitions` is what a bootstrap gives them.
+  bool is_unset = false;
+  bool has_conflict = true;  // The C++ counters merge their states.
 };
 
 inline constexpr const char* kSupervisor = "counters";
@@ -97,7 +99,13 @@ class SimCluster {
   void start_legacy(const std::string& name);
   void add_to_ring(const std::string& name, const std::string& by);
   // For members that are started from then on.
-  void set_partitions(PartitionPolicy policy) { options_.partitions = policy; }
+  enum class Bootstrap : bool { by_itself, manual };
+  void set_partitions(std::optional<PartitionPolicy> setting,
+                      Bootstrap how = Bootstrap::by_itself) {
+    options_.partitions = setting.value_or(PartitionPolicy::quorum);
+    options_.is_unset = !setting;
+    bootstrap_ = how;
+  }
   // Likewise. A release defines which static children there are, and one field of their specs.
   struct Release {
     int first_child = 1;
@@ -248,6 +256,7 @@ class SimCluster {
 
   SimClusterOptions options_;
   Release release_;
+  Bootstrap bootstrap_ = Bootstrap::by_itself;
   std::shared_ptr<std::set<std::string>> named_ = std::make_shared<std::set<std::string>>();
   const std::shared_ptr<RingStore> rings_ = std::make_shared<RingStore>();
   const std::shared_ptr<Executions> executions_ = std::make_shared<Executions>();

@@ -4,7 +4,8 @@
 
 #include "cluster/member/nano_ring.h"
 #include "cluster/views/enum_atoms.h"
-#include "placement/membership/view_driver.h"
+#include "otp/term/answer.h"
+#include "placement/membership/policy_agreement.h"
 #include "storage/checkpoints/foreign_states.h"
 
 namespace supervisorring {
@@ -30,15 +31,15 @@ void answer_displaced(ProcessContext& context, ViewDriver& views, ForeignStates&
 
 }  // namespace
 
-void define_cluster_requests(Node& node, ViewDriver& views, const NanoRing& ring,
-                             ForeignStates& states) {
+void define_cluster_requests(Node& node, ViewDriver& views, PolicyAgreement& policy,
+                             const NanoRing& ring, ForeignStates& states) {
   const auto answer = [&](ProcessContext& context, const std::vector<Term>& arguments,
                           const RpcDone& done) {
     const Term& request = arguments[0];
     if (request.is_atom("bootstrap")) {
-      const bool is_founded = views.voters().exist() || views.view() != nullptr;
-      views.bootstrap(context);
-      return done(atom(is_founded ? "already_founded" : "ok"));
+      const Result<bool> is_new = policy.bootstrap(context);
+      if (!is_new) return done(error_answer(binary(is_new.error())));
+      return done(atom(*is_new ? "ok" : "already_founded"));
     }
     if (request.is_tagged("has_departed", 2))
       return done(Term::boolean(ring.membership()->has_departed(request[1])));

@@ -1,6 +1,6 @@
 // supervisorring:cluster/1, by which operators' commands found a cluster and sort out a merge.
 //
-//   bootstrap                                   ok | already_founded
+//   bootstrap                                   ok | already_founded | {error, Text}
 //   {has_departed, Node}                        whether that name has just been forgotten
 //   {displaced, list | swap | drop, all | {Sup, Id}, Cursor}      see
 //   storage/checkpoints/foreign_states.h
@@ -12,9 +12,10 @@ namespace supervisorring {
 
 class ForeignStates;
 class NanoRing;
+class PolicyAgreement;
 class ViewDriver;
 
 // The references outlive the node's processes.
-void define_cluster_requests(Node&, ViewDriver&, const NanoRing&, ForeignStates&);
+void define_cluster_requests(Node&, ViewDriver&, PolicyAgreement&, const NanoRing&, ForeignStates&);
 
 }  // namespace supervisorring

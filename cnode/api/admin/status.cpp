@@ -360,6 +360,8 @@ std::vector<UnwrittenFile> unwritten_maps(const SupervisionState& state) {
   if (database == nullptr) return files;
   const auto& stall =
       database->session.stall() ? database->session.stall() : database->scans.stall();
+  // Before the founding there is nothing to write, and `unavailable` has the remedy.
+  if (database->session.lacks_tables() && !state.settings.founds_itself()) return files;
   if (const auto& outage = database->session.outage())
     files.push_back({"PostgreSQL", "PostgreSQL is not available: " + outage->why, outage->since});
   else if (stall) files.push_back({"PostgreSQL", stall->why, stall->since});

@@ -110,6 +110,12 @@ BackupSteps::Done when_taken(const char* otherwise, const RpcDone& done) {
 }
 
 void begin_restore(ProcessContext& context, BackupSteps& steps, const RpcDone& done) {
+  if (Founder& founder = *steps.parts().settings.founder; founder.awaits_founding()) {
+    founder.want_founding(context);
+    const std::string why = founder.why_unfounded();
+    return done(founder.may_found() ? try_again(why) : not_done(why));
+  }
+
   // The cluster of the backup may still run, or come back.
   steps.parts().views.keep_apart(context);
   steps.parts().pause.begin_restore(

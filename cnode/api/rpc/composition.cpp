@@ -112,6 +112,7 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
       unserved(config.store_record, supervision.state()->stores.database.get(),
                config.database.location) {
   supervision.state()->settings.options = config.options;
+  supervision.state()->settings.ground = config.ground;
   if (config.max_paused) supervision.state()->settings.max_paused = *config.max_paused;
   nano_ring.add_to(node);
   supervision.state()->leave.timeout = detail::saturated(config.options.leave_timeout);
@@ -154,20 +155,19 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
 void Composition::Impl::start_maps() {
   SupervisionState& all = *supervision.state();
   all.stores.lists.set_copies(config.options.list_copies);
-  if (config.options.list_sync) all.stores.lists.set_sync(config.options.list_copies);
+  // A founded cluster also waits for a quorum. Any more would let a learner's disk stop the writes.
+  const std::size_t least_disks = config.options.sync ? config.options.list_copies : 1;
+  if (config.syncs_specs) all.stores.lists.set_sync(least_disks);
   const auto list = all.stores.lists.start(std::exchange(config.children, {}), config.children_disk,
                                            config.ring.seed + 1);
   if (!list) node.log(LogLevel::error, "the list of children on disk is not used: " + list.error());
-  const std::size_t least_disks = config.options.list_sync ? config.options.list_copies : 1;
-  all.stores.records.start({config.states_disk, config.states_sync ? least_disks : 0,
-                            config.store_limits, config.syncs_under_quorum ? least_disks : 0},
-                           config.ring.seed + 2);
+  const std::size_t disks = config.syncs_checkpoints ? least_disks : 0;
+  all.stores.records.start({config.states_disk, disks, config.store_limits}, config.ring.seed + 2);
 }
 
 void Composition::Impl::watch_disk() {
   SupervisionState& all = *supervision.state();
-  const DiskWatch::Options options{
-      config.is_behind, config.states_sync || config.syncs_under_quorum, config.options.list_sync};
+  const DiskWatch::Options options{config.is_behind, config.syncs_checkpoints, config.syncs_specs};
   all.topics.push_back(&disk.emplace(config.ring.self, all.views, all.stores, options));
   if (all.settings.has_database) return;
   // A member with voters may learn that its ring still runs under `quorum`.
@@ -290,7 +290,7 @@ void Composition::Impl::define_functions() {
   all.topics.push_back(&*backup_steps);
   backup_steps->on_restored([this](ProcessContext& context) { unserved.restored(context); });
   define_backup(node, *backup_steps);
-  define_cluster_requests(node, all.views, nano_ring, all.merge.states());
+  define_cluster_requests(node, all.views, all.policy, nano_ring, all.merge.states());
   define_clear(node, all.settings, all.ring, all.views, all.connected, all.stores);
   node.define_function(
       "supervisorring", "has_class", 1,

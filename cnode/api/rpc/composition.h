@@ -34,6 +34,7 @@ namespace supervisorring {
 struct CompositionConfig {
   CNodeOptions options;
   MembershipConfig ring;
+  FoundingGround ground;
   bool learns_policy = false;  // The member has no setting, whatever `ring.partitions` says.
   JoinMode join_mode = JoinMode::listed;
   std::vector<std::function<void(const RingChange&)>> on_ring_change;
@@ -50,9 +51,7 @@ struct CompositionConfig {
   ReplicatedLists::Disk* children_disk = nullptr;
   store::Disk* states_disk = nullptr;  // the same for the checkpoints
   store::Limits store_limits;
-  bool states_sync = false;         // checkpoints are acknowledged from the disks
-  bool syncs_under_quorum = false;  // They also are if the member learns that policy.
-  DatabaseOptions database;         // it takes the place of both maps
+  DatabaseOptions database;  // it takes the place of both maps
   StoreRecord store_record;
   // What the file `views` holds.
   std::optional<ViewRecord> views;
@@ -60,6 +59,7 @@ struct CompositionConfig {
   DiskMarks marks;         // what the file `marks` holds
   bool has_files = false;  // Composition::views_written() will be called
   bool is_behind = false;  // the file `behind` exists
+  bool syncs_specs = false, syncs_checkpoints = false;  // They are acknowledged from the disks.
   ReadSystemResources system_resources = [] { return SystemResources{}; };
   // Returns why the HTTP port is not open, or "".
   std::function<std::string()> http_error = [] { return std::string(); };

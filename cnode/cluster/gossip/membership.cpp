@@ -94,9 +94,7 @@ void Membership::handle(const AddNode& request, Time time) {
 void Membership::handle(const DelNode& request, Time time) {
   if (!me_.nodes.is_member(request.node)) return;
   if (records_.is_minority())
-    return refuse_input(
-        "del_node of " + to_text(request.node) + ": this side is a minority (--partitions quorum)",
-        time);
+    return refuse_input("del_node of " + to_text(request.node) + ": this side is a minority", time);
   remove_member(request.node, time);
 }
 

@@ -143,7 +143,7 @@ void RingRecords::tell_of_minority(std::size_t up) {
   if (minority_)
     me_.log(Level::warning, "this node is in a minority: " +
                                 (lacks_voters ? "too few voters of its cluster are up" : count) +
-                                "; nothing runs here until there are more (--partitions quorum)");
+                                "; nothing runs here until there are more");
   else me_.log(Level::notice, "this node is no longer in a minority: " + count);
 }
 

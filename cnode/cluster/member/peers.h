@@ -7,6 +7,7 @@
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/peer_kind.h"
 #include "cluster/member/peer_messages.h"
+#include "cluster/member/release.h"
 #include "cluster/views/view.h"
 #include "otp/util/ordered_table.h"
 #include "supervisorring/time.h"
@@ -24,8 +25,7 @@ struct PeerInfo {
   bool leaving = false;              // it hands its children over
   Term key;                          // that it was told, see PeerHello
   Term store = {};                   // as Database::name() gives it, or [] for the embedded store
-  // It runs a release before kOldestPeer, and shares only the gossip with this member.
-  bool is_outdated = false;
+  ReleaseNumber release = kThisRelease;
   bool is_heard = false;  // A message has come since LinkWatch last looked.
   std::optional<PartitionPolicy> partitions_setting = {};
 
@@ -33,6 +33,8 @@ struct PeerInfo {
   PartitionPolicy policy() const {
     return read_policy(hello->partitions).value_or(PartitionPolicy::keep_all);
   }
+  // Such a member shares only the gossip with this one.
+  bool is_outdated() const { return release < kOldestPeer; }
   bool is_beam() const { return hello && hello->kind.is_atom("beam"); }
   // REQUIRES: `hello` or `legacy` is set.
   PeerKind kind_for(const Term& supervisor) const {

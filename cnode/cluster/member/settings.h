@@ -5,6 +5,7 @@
 #include <optional>
 #include "cluster/gossip/partition.h"
 #include "cluster/member/defaults.h"
+#include "cluster/member/founder.h"
 #include "cluster/member/host.h"
 #include "otp/supervisor/supervisor.h"
 #include "supervisorring/any_duration.h"
@@ -22,6 +23,8 @@ struct MemberSettings {
   std::optional<PartitionPolicy> partitions_setting = PartitionPolicy::keep_all;
   Host* host = &c_node_host();    // not owned
   NanoRing* nano_ring = nullptr;  // not owned. Null: the node has no ring of its own
+  Founder* founder = nullptr;     // not owned
+  FoundingGround ground;
 
   // This applies to each supervisor. A program may pass 0 for the default.
   std::size_t max_starts() const {
@@ -32,7 +35,11 @@ struct MemberSettings {
   std::size_t cluster_size() const {
     return partitions == PartitionPolicy::quorum ? options.cluster_size : 0;
   }
-  bool awaits_bootstrap() const { return options.bootstrap == "manual"; }
+  // A store in memory forgets its founding whenever all members stop.
+  bool founds_itself() const {
+    if (!options.bootstrap.empty()) return options.bootstrap == "auto";
+    return ground.is_development || options.store == "memory";
+  }
   // A database takes the place of the voters.
   bool uses_voters() const { return partitions == PartitionPolicy::quorum && !has_database; }
 };

@@ -28,6 +28,7 @@ enum class StoreError : std::uint8_t {
   no_supervisor,      // The calling process is not a supervised child.
   needs_whole,        // A splice is refused, and the server sends its whole record instead.
   held_by,            // Another member holds the child to be started. detail() names it.
+  not_founded,        // The ring saves nothing yet. detail() has the remedy.
   permanent,          // Another attempt would fail too. detail() says why.
 };
 
@@ -47,6 +48,9 @@ class StoreResult {
   static StoreResult permanent(std::string_view why) {
     return {StoreError::permanent, binary(why)};
   }
+  static StoreResult not_founded(std::string_view why) {
+    return {StoreError::not_founded, binary(why)};
+  }
   static StoreResult held_by(std::string_view node) { return {StoreError::held_by, binary(node)}; }
   // The inverse of to_term(). An unknown reason is permanent.
   static StoreResult from_term(const Term&);
@@ -60,9 +64,9 @@ class StoreResult {
 
   // REQUIRES: the answer is {ok, Value, ...}.
   const Term& value() const { return term_[1]; }
-  // Returns a binary. REQUIRES: the error is `held_by` or `permanent`.
+  // Returns a binary. REQUIRES: the error is `held_by`, `not_founded` or `permanent`.
   const Term& detail() const { return term_; }
-  // Returns the error's name, {held_by, Node}, or the text of a permanent one. A success gives [].
+  // Returns the error's name, {held_by, Node}, or its text. A success gives [].
   Term reason() const;
   // Returns the answer, or {error, Reason}.
   Term to_term() const;

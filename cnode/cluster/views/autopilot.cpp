@@ -36,6 +36,22 @@ bool can_write(const NodeSet& voters, const Intentions& now) {
   return 2 * std::ranges::count_if(voters, writes) > std::ssize(voters);
 }
 
+// Without a size, a ring shrinks as far as its members stop gracefully. One of three keeps its
+// vote, or the crash of another one would leave the last to acknowledge writes by itself.
+Term next_to_shrink(const Voters& voters, const Intentions& now) {
+  NodeSet staying, going;
+  for (const Term& node : voters.current)
+    if (now.members.contains(node) && !now.stopping.contains(node)) staying.insert(node);
+    else if (now.members.contains(node) || now.left.contains(node)) going.insert(node);
+    else return {};
+
+  const bool is_pair = voters.current.size() == 2;
+  if (staying.empty() || going.empty() || (!is_pair && voters.has_quorum(staying))) return {};
+  // Each change needs a quorum of the members, so the absent voters go first.
+  return *std::ranges::min_element(going, {},
+                                   [&](const Term& node) { return now.members.contains(node); });
+}
+
 // Returns the voter that is to go next, or [].
 Term next_to_go(const Voters& voters, const Intentions& now, const NodeSet& removed) {
   const NodeSet& all = voters.current;
@@ -62,7 +78,8 @@ Term next_to_go(const Voters& voters, const Intentions& now, const NodeSet& remo
   // If the others could write without this, the next change would give it its vote back.
   if (has_surplus && count(fails) > 0 && !can_write(all, now)) return first(fails);
   // When the whole cluster stops, all keep their votes, so that any majority can start it again.
-  return has_surplus && 2 * (all.size() - count(stops)) > voters.least() ? first(stops) : Term();
+  if (has_surplus && 2 * (all.size() - count(stops)) > voters.least()) return first(stops);
+  return voters.cluster_size == 0 ? next_to_shrink(voters, now) : Term();
 }
 
 // The members that neither stop nor have been removed.

@@ -4,7 +4,8 @@
 //   - A rename changes no quorum: the same replicas form one before and after it.
 //   - A replica has at most one vote, however many members bring a copy of it.
 //   - A new voter gets the tie-break only if it is the only BEAM member that stays.
-//   - Only an operator takes the voters below Voters::least().
+//   - A crash never takes the voters below Voters::least(). With a `cluster_size` only an operator
+//     does, and without one also graceful stops that the ring would not survive otherwise.
 //   - A member whose disk fails gets no vote if a majority would then depend on such disks. It
 //     loses its vote for the same reason, if the other voters are enough and a quorum without it.
 //   - A C node gets a vote only while the BEAM members that stay remain a quorum without all C
@@ -31,6 +32,7 @@ struct Intentions {
   NodeSet beams;  // as Electorate::beams_among() returns them
   std::size_t cluster_size = 0;
   NodeSet failing = {};  // Their disks take no writes.
+  NodeSet left = {};     // These are down, and are known to have stopped gracefully.
 };
 Intentions intentions_of(const Promises&, NodeSet beams);
 

@@ -40,6 +40,11 @@ NodeSet Departures::electorate() const {
   return nodes;
 }
 
+std::size_t Departures::failures() const {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      down_, [](const auto& each) { return each.second.cause != Cause::stopped; }));
+}
+
 NodeSet Departures::gone(const NodeSet& kept, std::size_t cluster_size, Instant now) const {
   const Duration patience = cluster_size > 0 ? kSurplusIsGone : kMemberIsGone;
   const std::size_t least = cluster_size > 0 ? cluster_size : up_.size() + kKeptDepartures;

@@ -28,6 +28,8 @@ class Departures {
 
   // Returns the members that are up, and those that may be the other side of a partition.
   NodeSet electorate() const;
+  // Counts the members that were seen up, and are down without having stopped gracefully.
+  std::size_t failures() const;
   // Returns the names to forget. `cluster_size` is 0 if it is unknown.
   NodeSet gone(const NodeSet& kept, std::size_t cluster_size, Instant now) const;
 

@@ -11,7 +11,7 @@ namespace supervisorring {
 namespace {
 
 constexpr const char* kStartOrRemove =
-    ", or use ringnode remove --force on those that are lost for good";
+    ", or use ringnode remove --force on those that are lost for good. Check the cookie first";
 
 std::string listing(const NodeSet& nodes) { return to_text(to_term(nodes), 300); }
 
@@ -84,6 +84,8 @@ std::optional<Error> check_quorum(Promises promises, const NodeSet& doubtful, co
                  kStartOrRemove};
   // Nothing has been written yet, so nothing can be lost.
   if (rules.is_founding) return std::nullopt;
+  // Each write is on the disks of a quorum, and so on one of these.
+  if (rules.syncs && voters.has_quorum(intact)) return std::nullopt;
   warnings.push_back("a quorum of the voters has restarted (" + listing(wiped) +
                      "): children go on from the newest checkpoints that the members have");
   return std::nullopt;
@@ -156,15 +158,13 @@ Result<Voters> continued_voters(Voters voters, const Promises& promises, const V
   record_replicas(voters, promises);
   Intentions intentions = intentions_of(promises, rules.beams);
   intentions.failing = rules.failing;
+  intentions.left = rules.left;
   return next_change(voters, intentions, rules.removed).value_or(voters);
 }
 
-// A bootstrap beside a cluster that a new build cannot reach would serve every id from scratch.
-constexpr const char* kCheckBeforeFounding =
-    "If other nodes should be running, check that this one has their cookie (RELEASE_COOKIE) and "
-    "their name before the @, which may both change with a build. ";
-
 Result<Voters> founded_voters(Founding founding, const Promises& promises, const ViewRules& rules) {
+  if (founding == Founding::manual && promises.contains(atom("nonode@nohost")))
+    return Error{"no cluster has been founded. For a new, empty one, set bootstrap: :auto"};
   if (founding == Founding::manual)
     return Error{std::string("no cluster has been founded. ") + kCheckBeforeFounding +
                  "Only for a new, empty cluster, run ringnode bootstrap"};

@@ -26,6 +26,8 @@ struct ViewRules {
   bool is_founding = false;  // The leader has founded the ring, and has not been active yet.
   NodeSet failing = {};      // see Intentions
   bool is_founded = false;   // A view of the leader's cluster has been active.
+  bool syncs = false;        // Writes are acknowledged from the disks.
+  NodeSet left = {};         // see Intentions
 };
 
 // Whether a view continues the cluster of its members (lineage.h).
@@ -44,6 +46,11 @@ struct NextView {
 
 // Error: these members may not form a view. The text says what they wait for.
 Result<NextView> next_view(ViewNumber, const Promises&, const ViewRules&);
+
+// A bootstrap beside a cluster that a new build cannot reach would serve every id from scratch.
+inline constexpr const char* kCheckBeforeFounding =
+    "If other nodes should be running, check that this one has their cookie (RELEASE_COOKIE) and "
+    "their name before the @, which may both change with a build. ";
 
 // These name a cause and its remedy.
 std::string too_few_nodes(std::size_t up, std::size_t cluster_size);

@@ -149,8 +149,11 @@ void Views::caught_up() {
     record_.cluster = cluster_of_ring(voters().ring);
     persist();
   }
+  // A view without voters may have been under way when the order came.
+  const bool was_ordered =
+      (voters().exist() || !quorum_) && std::exchange(is_ordered_to_found_, false);
   // The files of release 0.8 do not record a bootstrap, so the setting stands for one.
-  if (std::exchange(is_ordered_to_found_, false) || around_.awaits_bootstrap) keep_apart();
+  if (was_ordered || around_.keeps_apart) keep_apart();
   advance();
 }
 
@@ -460,6 +463,7 @@ void Views::change_voters() {
   Voters now = voters();
   if (now.cluster_size == 0) now.cluster_size = intentions_.cluster_size;
   intentions_.failing = around_.disks.failing;
+  intentions_.left = around_.left;
   const auto joint = now.changing() ? now : next_change(now, intentions_, around_.removed);
   if (joint && joint->has_quorum(synced_)) renewal_asked_ = true;
 }
@@ -521,11 +525,12 @@ void Views::conclude() {
   Promises& promises = proposal_->promises;
   promises.insert_or_assign(self_, own_promise(ViewNumber::none, kAllSupervisors));
   const NodeSet beams = around_.electorate.beams_among(proposal_->members);
-  auto next = next_view(
-      proposal_->number, promises,
-      {quorum_, around_.nodes, around_.new_ring, view_ ? view_->number : ViewNumber::none, synced_,
-       around_.removed, beams, around_.disks.behind, has_founded_ && complete_ == ViewNumber::none,
-       around_.disks.failing, record_.cluster != ClusterId::none});
+  auto next =
+      next_view(proposal_->number, promises,
+                {quorum_, around_.nodes, around_.new_ring, view_ ? view_->number : ViewNumber::none,
+                 synced_, around_.removed, beams, around_.disks.behind,
+                 has_founded_ && complete_ == ViewNumber::none, around_.disks.failing,
+                 record_.cluster != ClusterId::none, around_.disks.are_synced, around_.left});
   if (stored_.reserved >= proposal_->number || may_skip_disk()) proposal_->reserved.insert(self_);
   proposal_->awaits_disks = next && !are_enough_disks(proposal_->reserved, next->view);
   if (proposal_->awaits_disks) return;
@@ -723,6 +728,7 @@ Founding Views::founding() const {
   if (is_ordered_to_found_) return Founding::ordered;
   if (record_.origin == Origin::dissolved) return Founding::resumed;
   if (record_.origin == Origin::learner) return Founding::forbidden;
+  if (around_.resumes) return Founding::resumed;
   return around_.awaits_bootstrap ? Founding::manual : Founding::allowed;
 }
 
@@ -742,7 +748,7 @@ void Views::record_view() {
 }
 
 void Views::bootstrap() {
-  if (has_been_active()) return;
+  if (has_been_active() && (voters().exist() || !quorum_)) return;
   is_ordered_to_found_ = true;
   asked_ = Term();
   renew();

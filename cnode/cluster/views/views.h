@@ -65,9 +65,10 @@ namespace views {
 inline constexpr Duration kTick = std::chrono::milliseconds(250);
 
 struct Disks {
-  bool is_down = false;  // This member's disk fails or hangs.
-  NodeSet behind;        // See ViewRules.
-  NodeSet failing;       // See Intentions.
+  bool are_synced = false;  // Writes wait for them.
+  bool is_down = false;     // This member's disk fails or hangs.
+  NodeSet behind;           // See ViewRules.
+  NodeSet failing;          // See Intentions.
 };
 
 // What the rest of the member knows.
@@ -86,6 +87,9 @@ struct Surroundings {
   bool stops = false;
   bool stands_down = false;  // it is in a minority, and has forgotten who holds which child
   bool awaits_bootstrap = false;
+  bool keeps_apart = false;  // It is set to wait for a bootstrap, and so to merge with no other.
+  bool resumes = false;      // Its ring has run without voters, and needs no bootstrap.
+  NodeSet left;              // see Intentions
   Electorate electorate;
   Disks disks;
   NodeSet hidden;  // These are no candidates, even if they answer probes (links.h).

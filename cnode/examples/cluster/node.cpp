@@ -11,10 +11,7 @@ int main(int argc, char** argv) {
     std::fputs("usage: node NAME@HOST MEMBER@HOST...\n", stderr);
     return 1;
   }
-  supervisorring::CNode node({.name = argv[1],
-                              .join = {argv + 1, argv + argc},
-                              .partitions = "quorum",
-                              .cluster_size = 3});
+  supervisorring::CNode node({.name = argv[1], .join = {argv + 1, argv + argc}});
   node.workers().add<Counter>("Elixir.Counter");
   node.define_supervisor(supervisorring::atom("counters"), {.on_demand = "Elixir.Counter"});
   return node.run();

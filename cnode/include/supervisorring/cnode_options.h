@@ -1,7 +1,7 @@
 // CNodeOptions: the settings of a member, with their defaults. cnode.h includes this header.
 //
 //     const CNodeOptions kOptions{.name = "cpp1@10.0.0.6", .join = {"app@10.0.0.4"},
-//                                 .partitions = "quorum", .cluster_size = 3};
+//                                 .data_dir = "/var/lib/my_node"};
 //
 // The fields are the flags of `ringnode run`, with the same defaults. CNode::run() logs a wrong
 // value, and returns ExitStatus::usage.
@@ -54,8 +54,8 @@ struct CNodeOptions {
   // How long the node waits for a member of its ring file that does not answer.
   std::chrono::milliseconds join_timeout{5000};
   // What happens in a network partition. With "keep-all", each side runs all children. With
-  // "quorum", a side without a majority of the voters runs none. By default, the node takes the
-  // policy of its ring, and "keep-all" in a new ring.
+  // "quorum", a side without a majority of the voters runs none. By default, both sides go on until
+  // the ring is founded, which saving a state needs, and then only a majority does.
   std::string partitions = {};
   // How long a node may be silent before its connection is closed. It is Erlang's net_ticktime, and
   // must be the same on all nodes.
@@ -72,9 +72,6 @@ struct CNodeOptions {
   // How many members must store a new child's spec before start_child returns. If fewer are up, all
   // of them must. With two, the loss of any one member loses no spec.
   unsigned list_copies = 2;
-  // Those members write the spec to their disks first, so it survives a power cut of the whole
-  // cluster.
-  bool list_sync = false;
   // How long the ring remembers the unused name of a former member. With 0, it never forgets one.
   std::chrono::seconds forget_names_after{30 * 24 * 3600};
   // How many children of one supervisor may be starting at once. The others wait, so that a
@@ -101,8 +98,8 @@ struct CNodeOptions {
   // Where checkpoints are kept: "embedded" for the disk of every member, "memory", or the URL of a
   // PostgreSQL database, such as "postgres://user:password@host/database".
   std::string store = "embedded";
-  // Acknowledges children and checkpoints only when they are on disk. Under "quorum", that is the
-  // default for checkpoints; see `no_sync`.
+  // Children and checkpoints wait for the disks of `list_copies` members, even where a majority of
+  // the voters is less than that, or there are none.
   bool sync = false;
   // The schema of this cluster's tables in PostgreSQL.
   std::string store_schema = "supervisorring";
@@ -113,14 +110,15 @@ struct CNodeOptions {
   // The largest message from another node in bytes, which is at least 64 MiB. It also limits the
   // memory for all incomplete messages together.
   std::size_t max_message = std::size_t{1} << 30;
-  // The least number of voters under "quorum". A majority of this number can found a cluster. With
-  // 0, the node takes the value of the other members, or 3.
+  // The least number of voters. A majority of this number can found a cluster. With 0, the node
+  // takes the value of the other members, or the voters follow graceful stops down to one.
   unsigned cluster_size = 0;
-  // With "manual", an empty node founds no cluster until `ringnode bootstrap` tells it to.
-  std::string bootstrap = "auto";
+  // With "auto", empty nodes found a cluster by themselves. With "manual", they wait for `ringnode
+  // bootstrap`. By default, only a node with a loopback name founds one by itself.
+  std::string bootstrap = {};
   // With PostgreSQL, the node is refused while a cluster with another name uses its schema.
   std::string cluster_name = {};
-  // Acknowledges checkpoints from memory even under "quorum", so a power cut can lose the last
+  // Acknowledges children and checkpoints from memory, so a crash of all members can lose the last
   // 100 ms.
   bool no_sync = false;
 };

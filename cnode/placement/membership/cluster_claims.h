@@ -66,6 +66,9 @@ class ClusterClaims final : public PeerTopic {
   NodeSet unrelated() const;
   // REQUIRES: `node` is among nodes().
   ClusterId cluster_of(const Term& node) const { return claims_.at(node).cluster; }
+  bool is_founded(const Term& node) const {
+    return claims_.contains(node) && claims_.at(node).stage != ClusterClaim::Stage::unfounded;
+  }
   Kinship kinship_of(const Term& node) const;
   // Tells whether states may pass between that member's cluster and this one.
   bool may_merge_with(const Term& node) const;

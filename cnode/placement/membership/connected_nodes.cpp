@@ -45,9 +45,11 @@ Result<bool> ConnectedNodes::on_hello(ProcessContext& context, const Term& node,
   if (!peer || !peer->hello || std::ranges::binary_search(ring_.nodes(), node, precedes))
     return true;
   const PeerHello& hello = *peer->hello;
+  // A node without a setting, or one that has not served yet, takes the policy of the ring.
   const bool has_same_policy = peer->policy() == settings_.partitions ||
                                peer->partitions_setting == settings_.partitions_setting ||
-                               !peer->partitions_setting;
+                               !peer->partitions_setting || !settings_.partitions_setting ||
+                               views_.view() == nullptr;
   const bool agrees = hello.otp == otp_of_hash_format(ring_.format()) && has_same_policy;
   Stranger& stranger = strangers_.try_emplace(node, Stranger{context.time().now}).first->second;
   stranger.may_be_joined =

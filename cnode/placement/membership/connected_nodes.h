@@ -15,6 +15,7 @@
 #include <optional>
 
 #include "cluster/gossip/ring_view.h"
+#include "cluster/member/current_view.h"
 #include "cluster/member/peer_topic.h"
 #include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
@@ -41,8 +42,8 @@ enum class JoinMode : std::uint8_t {
 class ConnectedNodes : public PeerTopic {
  public:
   ConnectedNodes(const RingView& ring, const MemberSettings& settings, const Peers& peers,
-                 const Supervisors& supervisors)
-      : ring_(ring), settings_(settings), peers_(peers), supervisors_(supervisors) {}
+                 const CurrentView& views, const Supervisors& supervisors)
+      : ring_(ring), settings_(settings), peers_(peers), views_(views), supervisors_(supervisors) {}
 
   // Call it before the node starts.
   void set_mode(JoinMode mode) { mode_ = mode; }
@@ -76,6 +77,7 @@ class ConnectedNodes : public PeerTopic {
   const RingView& ring_;
   const MemberSettings& settings_;
   const Peers& peers_;
+  const CurrentView& views_;
   const Supervisors& supervisors_;
   JoinMode mode_ = JoinMode::listed;
   std::map<Term, Stranger, Precedes> strangers_;

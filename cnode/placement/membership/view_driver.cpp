@@ -109,7 +109,8 @@ bool ViewDriver::is_needed_as_voter() const {
   if (!votes) return core_->phase() == Views::Phase::installed;
   NodeSet may_vote = view()->nodes();
   may_vote.insert(voters().current.begin(), voters().current.end());
-  return voters().changing() || (may_vote.size() > voters().least() && !core_->is_stable());
+  const bool may_shrink = may_vote.size() > voters().least() || voters().cluster_size == 0;
+  return voters().changing() || (may_shrink && !core_->is_stable());
 }
 
 // ---- what this member knows ------------------------------------------------------------------
@@ -217,7 +218,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   for (const Term& node : copying_) around.up.erase(node);
   std::erase_if(around.up, [this](const Term& node) { return is_apart(node); });
   around.hidden.insert(ring.hidden().begin(), ring.hidden().end());
-  around.nodes.insert(ring.nodes().begin(), ring.nodes().end());
+  around.nodes = founders_.empty() ? NodeSet(ring.nodes().begin(), ring.nodes().end()) : founders_;
   for (const auto& [node, incarnation] : incarnations_)
     if (!is_apart(node)) around.reachable.insert(node);
   around.weights.reserve(supervisors_.by_name.size());
@@ -234,8 +235,14 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   around.new_ring = new_ring(context);
   around.removed = removed_members();
   around.disks = disks_;
+  around.disks.are_synced = stores_->records.syncs();
   around.stops = ring.leaving();
-  around.awaits_bootstrap = settings_.awaits_bootstrap();
+  around.awaits_bootstrap = !settings_.founds_itself();
+  around.keeps_apart = settings_.options.bootstrap == "manual";
+  around.resumes = !founders_.empty() || (core_->record().cluster == ClusterId::none &&
+                                          stores_->records.replica().header().records > 0);
+  for (const Term& voter : voters().current)
+    if (peers_.has_left(voter)) around.left.insert(voter);
   if (uses_voters()) around.electorate = electorate_.electorate();
   return around;
 }
@@ -277,6 +284,7 @@ void ViewDriver::refresh(ProcessContext& context) {
   if (switches && uses_voters())
     for (const Term& node : claims_.nodes()) stores_->refresh_peer(context, node);
   refresh_departures(context.time().now);
+  if (voters().exist() || has_older_members()) founders_.clear();
   // A member that has just joined a cluster meets its replicas before it promises anything.
   if (!claims_.is_announced()) perform_effects(context);
   awaited_maps_ = awaits_maps();
@@ -471,6 +479,9 @@ Majority ViewDriver::majority() const {
   const NodeSet up = present();
   if (voters().exist()) return voters().has_quorum(up) ? Majority::present : Majority::absent;
   if (is_undecided() || (uses_voters() && claims_.oldest_that_serves())) return Majority::present;
+  // Gossip would also count the names of former members.
+  if (!founders_.empty())
+    return Voters{.current = founders_}.has_quorum(up) ? Majority::present : Majority::absent;
   if (uses_voters()) return Majority::by_gossip;
   const Electorate& electorate = electorate_.electorate();
   const Voters recent = voters_beside_database();
@@ -540,11 +551,12 @@ void ViewDriver::tick(ProcessContext& context) {
   departures_.confirm_majority(context.time().now);
   if (ring_.up() == ring_.nodes()) return;
   // A C node beside a database may not have been told the cluster's size.
-  if (cluster_size() == 0 && core_->leader() != ring_.self()) return;
+  const std::size_t size = cluster_size() > 0 ? cluster_size() : voters().current.size();
+  if (size == 0 && core_->leader() != ring_.self()) return;
   NodeSet kept = view()->nodes();
   for (const Term& node : ring_.nodes())
     if (voters().includes(node) || knows_views(node)) kept.insert(node);
-  const NodeSet gone = departures_.gone(kept, cluster_size(), context.time().now);
+  const NodeSet gone = departures_.gone(kept, size, context.time().now);
   if (gone.empty() || !resolver_->all_are_ours()) return;
   const Term message = peer_message(context.self(), tuple(atom("departed"), to_term(gone)));
   for (const Term& node : claims_.nodes())
@@ -592,13 +604,18 @@ Kinship ViewDriver::kinship_of(const Term& node) const {
   return has_other_policy(node) ? Kinship::foreign : claims_.kinship_of(node);
 }
 
-void ViewDriver::policy_changed(ProcessContext& context) {
+void ViewDriver::policy_changed(ProcessContext& context, PolicyChange change) {
   electorate_.started(context);
   core_->set_quorum(uses_voters());
+  founders_ = std::move(change.founders);
+  if (change.has_own_states && uses_voters()) core_->count_as_cluster(new_ring(context));
+  // Gossip has to know that before it hears of the policy, or it may stop the children.
+  announce_majority(context);
 }
 
-void ViewDriver::count_as_cluster(ProcessContext& context) {
-  core_->count_as_cluster(new_ring(context));
+LegacyMembers ViewDriver::legacy_members() const {
+  if (legacy_.any()) return LegacyMembers::up;
+  return legacy_.is_any_member() ? LegacyMembers::down : LegacyMembers::none;
 }
 
 std::int64_t ViewDriver::new_ring(const ProcessContext& context) const {

@@ -14,6 +14,7 @@
 #include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
 #include "cluster/views/departures.h"
+#include "cluster/views/policy_choice.h"
 #include "cluster/views/views.h"
 #include "otp/node/post_box.h"
 #include "placement/legacy/legacy_detector.h"
@@ -143,9 +144,16 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   void set_yielding(ProcessContext&, bool yields);
   void become_learner_of(ProcessContext&, ClusterId);
 
-  // ---- the policy (policy_agreement.h). These have no effects before the next refresh(). -------
-  void policy_changed(ProcessContext&);
-  void count_as_cluster(ProcessContext&);
+  // ---- the policy (policy_agreement.h) --------------------------------------------------------
+  struct PolicyChange {
+    bool has_own_states = false;  // They are from a time alone, and must not pass for a ring's.
+    NodeSet founders = {};        // These members have run without voters, and now get some.
+  };
+  // The views follow at the next refresh().
+  void policy_changed(ProcessContext&, PolicyChange);
+  bool is_founded(const Term& node) const { return claims_.is_founded(node); }
+  LegacyMembers legacy_members() const;
+  const Departures& departures() const { return departures_; }
 
   // ---- from any process of the node ----------------------------------------------------------
   void renew(ProcessContext&) override;
@@ -230,6 +238,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   LegacyDetector legacy_{ring_, peers_};
   ClusterClaims claims_{ring_, settings_, legacy_};
   Departures departures_;
+  NodeSet founders_;  // of the last PolicyChange, until there are voters
   std::optional<Majority> told_majority_;
   bool has_disk_ = false;
   bool awaited_maps_ = false;

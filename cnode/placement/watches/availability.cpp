@@ -47,6 +47,7 @@ std::string Availability::why_no_view(Instant now) const {
     return "the node has not reached PostgreSQL yet";
   if (views_.has_older_members()) return {};
   if (views_.is_catching_up()) return "the node is catching up; wait until it has copied the store";
+  if (policy_.awaits_founding() && policy_.wants_to_save()) return policy_.why_unfounded();
   if (views_.uses_voters() && (!core->has_been_active() || core->phase() == Views::Phase::excluded))
     return "the voters have not admitted the node to a view yet; it has to reach all members";
   if (!changing_since_ || now - *changing_since_ < kOutageAfter || is_view_whole()) return {};
@@ -58,6 +59,7 @@ std::string Availability::why_no_view(Instant now) const {
 std::string Availability::why_no_writes(Instant now) const {
   if (stores_.database) {
     const auto& outage = stores_.database->session.outage();
+    if (outage && stores_.database->session.lacks_tables()) return outage->why;
     return outage ? "PostgreSQL is not available; check the server and the store's URL" : "";
   }
   const auto& failure = stores_.records.replica().disk().failure();

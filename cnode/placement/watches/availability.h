@@ -7,6 +7,7 @@
 #include <string>
 
 #include "placement/membership/connected_nodes.h"
+#include "placement/membership/policy_agreement.h"
 #include "placement/membership/view_driver.h"
 #include "placement/watches/link_watch.h"
 
@@ -17,9 +18,14 @@ inline constexpr Duration kOutageAfter = std::chrono::seconds(3);
 
 class Availability final : public PeerTopic {
  public:
-  Availability(const RingView& ring, const ViewDriver& views, const ConnectedNodes& connected,
-               const Stores& stores, const LinkWatch& links)
-      : ring_(ring), views_(views), connected_(connected), stores_(stores), links_(links) {}
+  Availability(const RingView& ring, const ViewDriver& views, const PolicyAgreement& policy,
+               const ConnectedNodes& connected, const Stores& stores, const LinkWatch& links)
+      : ring_(ring),
+        views_(views),
+        policy_(policy),
+        connected_(connected),
+        stores_(stores),
+        links_(links) {}
 
   // Returns "" if calls are served.
   std::string why_not(Instant now) const;
@@ -35,6 +41,7 @@ class Availability final : public PeerTopic {
 
   const RingView& ring_;
   const ViewDriver& views_;
+  const PolicyAgreement& policy_;
   const ConnectedNodes& connected_;
   const Stores& stores_;
   const LinkWatch& links_;

@@ -1,14 +1,11 @@
 #include "program/files/default_directory.h"
 
-#include <fcntl.h>
-#include <sys/file.h>
-
 #include <cstdlib>
 #include <optional>
 #include <system_error>
 #include <vector>
 
-#include "otp/util/file_descriptor.h"
+#include "program/files/data_directory.h"
 #include "program/files/typed_values.h"
 
 namespace supervisorring {
@@ -35,33 +32,15 @@ std::optional<FilePath> directory_of_former_name(const std::string& node, const 
   if (names.size() > 1)
     std::erase_if(names,
                   [&](const auto& name) { return !name.starts_with(node.substr(0, at + 1)); });
-  if (names.size() != 1 || names[0].ends_with(node.substr(at))) return std::nullopt;
+  if (names.size() != 1 || names[0].ends_with(node.substr(at)) ||
+      !DataDirectory::is_unlocked(root / names[0]))
+    return std::nullopt;
   return root / names[0];
 }
 
-// Returns the directory's new path, or nothing if a node runs in it. A mount point keeps its name.
-std::optional<FilePath> take_directory_over(const FilePath& former, const FilePath& own) {
-  const FileDescriptor lock(::open((former / "lock").c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW));
-  if (!lock || ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) return std::nullopt;
-  std::error_code error;
-  std::filesystem::rename(former, own, error);
-  return error ? former : own;
-}
-
-ChosenDirectory find_directory(const std::string& node, const FilePath& root,
-                               const FilePath& last) {
-  const auto unusual = [](const FilePath& path, const std::string& what) {
-    return ChosenDirectory{path, "this node " + what + "; set --data-dir to choose another"};
-  };
-  const FilePath own = root / node;
-  if (has_been_used(own)) return {own, ""};
-  if (!last.empty() && has_been_used(last))
-    return unusual(last, "uses " + last.string() + ", where it last kept its data");
-  if (const auto former = directory_of_former_name(node, root))
-    if (const auto taken = take_directory_over(*former, own))
-      return unusual(
-          *taken, "takes over " + former->string() + ", the data directory of a former node name");
-  return unusual(own, "starts with the empty data directory " + own.string());
+Error names_directory(const FilePath& empty, const FilePath& used) {
+  return {"this node would start empty in " + empty.string() + ", although " + used.string() +
+          " seems to have its data. Set --data-dir to the directory that it is to use"};
 }
 
 }  // namespace
@@ -74,38 +53,38 @@ FilePath directory_links() {
   return {};
 }
 
-ChosenDirectory choose_default_directory(const std::string& node, const FilePath& root,
-                                         const FilePath& links) {
+Result<ChosenDirectory> choose_directory(const std::string& option, const std::string& node,
+                                         const FilePath& root, const FilePath& links) {
   std::error_code ignored;
-  const FilePath link = links / node;
-  const FilePath last = links.empty() ? FilePath() : std::filesystem::read_symlink(link, ignored);
-  ChosenDirectory chosen =
-      find_directory(node, std::filesystem::current_path(ignored) / root, last);
-  if (!links.empty() && last != chosen.path) {
-    std::filesystem::create_directories(links, ignored);
-    std::filesystem::remove(link, ignored);
-    std::filesystem::create_directory_symlink(chosen.path, link, ignored);
-  }
-  return chosen;
-}
-
-ChosenDirectory choose_directory(const std::string& option, const std::string& node,
-                                 const FilePath& root, const FilePath& links) {
+  const FilePath own = std::filesystem::current_path(ignored) / root / node;
   const std::string intended = intended_path(option);
   if (intended != option && has_been_used(option))
-    return {option,
-            "--data-dir is taken literally, with its white space, quotes or ~, because that "
-            "directory has data. To correct it, stop this node and rename the directory to " +
-                (intended.empty() ? (root / node).string() : intended)};
-  if (intended.empty()) return choose_default_directory(node, root, links);
-  std::error_code ignored;
-  const FilePath last = std::filesystem::read_symlink(links / node, ignored);
-  for (const FilePath& former : {root / node, last})
-    if (!former.empty() && has_been_used(former) && !has_been_used(intended))
-      return {intended, "this node starts with the empty data directory " + intended +
-                            ", and does not serve its data in " + former.string() +
-                            ". To keep that, stop the node and move it there"};
-  return {intended, ""};
+    return ChosenDirectory{
+        option,
+        "--data-dir is taken literally, with its white space, quotes or ~, because that "
+        "directory has data. To correct it, stop this node and rename the directory to " +
+            (intended.empty() ? own.string() : intended)};
+
+  const FilePath chosen = intended.empty() ? own : FilePath(intended);
+  if (has_been_used(chosen)) return ChosenDirectory{chosen, ""};
+
+  if (intended.empty()) {
+    const FilePath last = std::filesystem::read_symlink(links / node, ignored);
+    if (!links.empty() && !last.empty() && has_been_used(last)) return names_directory(own, last);
+    if (const auto former = directory_of_former_name(node, own.parent_path()))
+      return names_directory(own, *former);
+    return ChosenDirectory{own, "this node starts with the empty data directory " + own.string() +
+                                    "; set --data-dir to choose another"};
+  }
+
+  // The user may have named the volume in which the default directory is.
+  if (has_been_used(chosen / node)) return names_directory(chosen, chosen / node);
+  if (const auto former = directory_of_former_name(node, chosen))
+    return names_directory(chosen, *former);
+  if (!has_been_used(own)) return ChosenDirectory{chosen, ""};
+  return ChosenDirectory{chosen, "this node starts with the empty data directory " + intended +
+                                     ", and does not serve its data in " + own.string() +
+                                     ". To keep that, stop the node and move it there"};
 }
 
 }  // namespace supervisorring

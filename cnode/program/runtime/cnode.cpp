@@ -164,8 +164,10 @@ struct CNode::Impl {
 };
 
 int CNode::Impl::run(const Settings& settings) {
-  const auto [path, warning] =
+  const auto chosen =
       choose_directory(options.data_dir, settings.name.whole(), "data", directory_links());
+  if (!chosen) return refuse({ExitStatus::data_dir, chosen.error()});
+  const auto [path, warning] = *chosen;
   auto files = DataDirectory::open(path);
   if (!files) return refuse({ExitStatus::data_dir, files.error()});
   auto kept = read_ring_files(*files, kept_maps(options));

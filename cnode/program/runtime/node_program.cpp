@@ -7,6 +7,7 @@
 #include <random>
 
 #include "program/files/store_change.h"
+#include "program/net/asio.h"
 #include "program/net/listen_address.h"
 #include "program/runtime/fault_handler.h"
 #include "program/runtime/fault_reporter.h"
@@ -25,6 +26,28 @@ unsigned threads_for(const CNodeOptions& options) {
   return options.threads > 0 ? options.threads : os::usable_cores();
 }
 
+bool is_loopback(const std::string& host) {
+  error_code is_no_address;
+  const auto address = asio::ip::make_address(host, is_no_address);
+  return is_no_address ? host == "localhost" : address.is_loopback();
+}
+
+FoundingGround founding_ground(const CompositionConfig& config, const CNodeOptions& options) {
+  const std::string name(config.ring.self.atom_name());
+  FoundingGround ground{.is_unnamed = name == "nonode@nohost"};
+  ground.is_development = ground.is_unnamed || is_loopback(name.substr(name.find('@') + 1));
+  if (!config.port) return ground;
+
+  const PortAttach& beam = *config.port;
+  if (beam.environment != BeamEnvironment::unknown)
+    ground.is_development = beam.environment == BeamEnvironment::development;
+  if (options.store == "embedded") {
+    ground.lacks_data_dir = beam.lacks_data_dir;
+    ground.held_directory = beam.held_directory;
+  }
+  return ground;
+}
+
 }  // namespace
 
 std::uint64_t system_random() {
@@ -38,11 +61,10 @@ std::uint32_t creation_beside(std::uint32_t of_beam) {
 }
 
 std::optional<Error> check_store(const CNodeOptions& options) {
-  if (options.bootstrap != "auto" && options.bootstrap != "manual")
+  if (!options.bootstrap.empty() && options.bootstrap != "auto" && options.bootstrap != "manual")
     return Error{"bootstrap: expected auto or manual, got " + options.bootstrap};
-  if (options.bootstrap == "manual" && options.partitions != "quorum")
-    return Error{
-        "bootstrap manual needs partitions quorum, since any node may run alone otherwise"};
+  if (options.bootstrap == "manual" && options.partitions == "keep-all")
+    return Error{"bootstrap manual excludes partitions keep-all, under which any node runs alone"};
   if (options.sync && options.no_sync) return Error{"sync and no-sync exclude each other"};
   if (options.store == "embedded" || options.store == "memory") return std::nullopt;
   if (!is_postgres_url(options.store)) {
@@ -66,9 +88,11 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
           threads_for(options), [&driver] { driver.wake_workers(); }, os::thread_probe()),
       runtime_(pool_),
       list_(std::move(kept.children.file)),
-      list_sync_(options.list_sync || options.sync),
+      syncs_(!options.no_sync),
       handles_faults_(options.handle_faults) {
-  if (options.partitions == "quorum") date_lone_node(kept, composition.ring.self);
+  const bool has_database = is_postgres_url(options.store);
+  if (options.partitions != "keep-all" && !has_database)
+    date_lone_node(kept, composition.ring.self);
   usable_cores_of_node() = os::usable_cores();
   states_ = std::move(kept.states);
   node.seed = system_random();
@@ -84,7 +108,9 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
       detail::saturated(options.forget_names_after) < kForever)
     ring.forget_after = options.forget_names_after;
   if (options.partitions == "quorum") ring.partitions = PartitionPolicy::quorum;
-  composition.learns_policy = options.partitions.empty();
+  // A database fences by itself, so there a BEAM's ring has no use for a founding.
+  composition.learns_policy = options.partitions.empty() && !(has_database && composition.port);
+  composition.ground = founding_ground(composition, options);
   composition.children = std::move(kept.children.rows);
   composition.children_disk = list_.get();
   composition.states_disk = states_.get();
@@ -103,11 +129,9 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.damaged_children = kept.damaged_children;
   composition.crashes = std::move(kept.crashes);
   composition.options = options;
-  composition.options.list_sync = list_sync_;
-  composition.syncs_under_quorum = states_ != nullptr && !options.no_sync;
-  composition.states_sync =
-      options.sync || (options.partitions == "quorum" && composition.syncs_under_quorum);
-  if (is_postgres_url(options.store)) composition.database = connect_database(options, kept);
+  composition.syncs_specs = syncs_;
+  composition.syncs_checkpoints = syncs_ && states_ != nullptr;
+  if (has_database) composition.database = connect_database(options, kept);
   node_ = std::make_unique<Node>(std::move(node), &pool_);
   composition_ = std::make_unique<Composition>(*node_, workers, runtime_, std::move(composition));
 }
@@ -132,7 +156,7 @@ void NodeProgram::start_files() {
       [on_node](const std::string& line) {
         on_node([line](ProcessContext& context) { context.log(LogLevel::warning, line); });
       },
-      list_sync_ ? std::chrono::milliseconds(0) : MapFile::kGather);
+      syncs_ ? std::chrono::milliseconds(0) : MapFile::kGather);
 }
 
 DatabaseOptions NodeProgram::connect_database(const CNodeOptions& options, const KeptRing& kept) {

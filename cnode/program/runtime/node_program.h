@@ -67,7 +67,7 @@ class NodeProgram {
   NativeRuntime runtime_;
   std::unique_ptr<MapFile> list_;
   std::unique_ptr<StateFile> states_;
-  const bool list_sync_, handles_faults_;
+  const bool syncs_, handles_faults_;
   std::vector<pid_t> os_processes_;  // this program, and its BEAM if it has one
   ResourceSampler sampler_;
   std::unique_ptr<Composition> composition_;

@@ -46,6 +46,7 @@ EmbeddedStore::EmbeddedStore(const RingView& ring, const MemberSettings& setting
       child_holders_(holders),
       records_(records),
       epochs_(records),
+      gate_(settings),
       queue_(ring, views, records, [this] { holdings_.inherit(); }),
       holdings_(settings, views, tables, records, queue_),
       backup_(ring, views, records, lists, queue_, epochs_),
@@ -55,6 +56,7 @@ EmbeddedStore::EmbeddedStore(const RingView& ring, const MemberSettings& setting
 
 bool EmbeddedStore::may_have(const ChildKey& child) const {
   return records_.may_lag() || !queue_.is_available() ||
+         (gate_.is_closed() && tables_.is_unlisted(child)) ||
          (!holdings_.is_unused() && !holdings_.records_of(child).empty());
 }
 
@@ -76,6 +78,12 @@ void EmbeddedStore::for_instance(ProcessContext& context, const Child& child, Ro
                        });
 }
 
+// A child that fails for this reason uses up no restart, so that its supervisor lives on.
+void EmbeddedStore::await_founding(ProcessContext& context, const ChildKey& child, Role role,
+                                   Answer then, FoundingGate::Run again) {
+  gate_.hold(context, child_holders_.excusing(child, role, std::move(then)), std::move(again));
+}
+
 void EmbeddedStore::fence(ProcessContext& context) {
   records_.fence(context);
   queue_.fence(context);
@@ -84,6 +92,7 @@ void EmbeddedStore::fence(ProcessContext& context) {
 void EmbeddedStore::swept(ProcessContext& context) {
   for (const ProcessWork& claim : std::exchange(again_, {})) claim(context);
   queue_.expire(context);
+  gate_.release(context);
   backup_.expire(context.time().now);
   importer_.expire(context.time().now);
 }
@@ -132,6 +141,12 @@ void EmbeddedStore::claim_early(ProcessContext& context, const Child& child, Rol
 }
 
 void EmbeddedStore::look(ProcessContext& context, const ChildKey& key, Role role, Answer then) {
+  // Any plain C++ child looks for a state, whether or not it ever saves one.
+  if (gate_.is_closed() && tables_.is_unlisted(key))
+    return await_founding(context, key, role, std::move(then), [=, this](auto& in, Answer later) {
+      look(in, key, role, std::move(later));
+    });
+
   const Child child(key);
   claim_early(context, child, role);
   for_instance(context, child, role, std::nullopt,
@@ -143,6 +158,11 @@ void EmbeddedStore::look(ProcessContext& context, const ChildKey& key, Role role
 
 void EmbeddedStore::restore(ProcessContext& context, const ChildKey& key, Role role,
                             const Term& part, Answer then) {
+  if (gate_.is_closed())
+    return await_founding(context, key, role, std::move(then), [=, this](auto& in, Answer later) {
+      restore(in, key, role, part, std::move(later));
+    });
+
   const Child child(key);
   claim_early(context, child, role);
   restore_part(context, child, role, stored_part(part),
@@ -270,6 +290,11 @@ void EmbeddedStore::read_rows(ProcessContext& context, const Child& child, Role 
 
 void EmbeddedStore::claim_epoch(ProcessContext& context, const ChildKey& key, Role role,
                                 Answer then) {
+  if (gate_.is_closed())
+    return await_founding(context, key, role, std::move(then), [=, this](auto& in, Answer later) {
+      claim_epoch(in, key, role, std::move(later));
+    });
+
   const Child child(key);
   // A shadow only lends its state to the holder, and must not outrank it.
   if (role == Role::candidate && holdings_.has_shadow(child) &&
@@ -338,6 +363,11 @@ void EmbeddedStore::claim_epoch_now(ProcessContext& context, const Child& child,
 
 void EmbeddedStore::commit(ProcessContext& context, const ChildKey& key, Role role,
                            const Term& part, Commit value, Answer then) {
+  if (gate_.is_closed())
+    return await_founding(context, key, role, std::move(then), [=, this](auto& in, Answer later) {
+      commit(in, key, role, part, value, std::move(later));
+    });
+
   const Child child(key);
   const Part stored = stored_part(part);
   if (const auto error = store::check_size(value.state))

@@ -26,6 +26,7 @@
 #include "cluster/member/settings.h"
 #include "storage/checkpoints/backup.h"
 #include "storage/checkpoints/epoch_bounds.h"
+#include "storage/checkpoints/founding_gate.h"
 #include "storage/checkpoints/holdings.h"
 #include "storage/checkpoints/importer.h"
 #include "storage/checkpoints/read_queue.h"
@@ -80,6 +81,7 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   void forget_callers() {
     records_.forget_callers();
     queue_.forget_callers();
+    gate_.forget_callers();
     again_.clear();
   }
 
@@ -95,7 +97,12 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   Consistency consistency() const { return consistency_in(views_.view()); }
 
   void for_instance(ProcessContext&, const Child&, Role, std::optional<Duration>, Answer, Run);
-  void stepped(ProcessContext& context) override { queue_.run_ready(context); }
+  // Holds a request at the gate.
+  void await_founding(ProcessContext&, const ChildKey&, Role, Answer, FoundingGate::Run);
+  void stepped(ProcessContext& context) override {
+    queue_.run_ready(context);
+    gate_.release(context);
+  }
   void swept(ProcessContext&) override;
 
   void claim_early(ProcessContext&, const Child&, Role);
@@ -128,6 +135,7 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   ChildHolders& child_holders_;
   ReplicaDriver& records_;
   EpochBounds epochs_;
+  FoundingGate gate_;
   ReadQueue queue_;
   Holdings holdings_;
   Backup backup_;

@@ -341,9 +341,8 @@ store::Group ReplicaDriver::wanted_group() const {
   const View* const view = views_.view();
   const store::ViewId id{view ? static_cast<std::int64_t>(view->number) : 0};
   const bool is_known = view && id == group_.view;
-  const bool is_quorum = settings_.partitions == PartitionPolicy::quorum;
-  const std::size_t disks = std::max(options_.sync_disks, is_quorum ? options_.quorum_disks : 0);
-  store::Group group = is_known ? group_ : store::Group{.view = id, .sync_disks = disks};
+  store::Group group =
+      is_known ? group_ : store::Group{.view = id, .sync_disks = options_.sync_disks};
   group.has_absentees = !std::ranges::all_of(ring_.nodes(), is_connected);
   if (is_known) return group;
   if (!view) {

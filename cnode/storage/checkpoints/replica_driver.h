@@ -33,9 +33,8 @@ inline constexpr Duration kStoreTimeout = std::chrono::seconds(5);
 
 struct EmbeddedOptions {
   store::Disk* disk = nullptr;  // not owned. Null: the records are kept in memory
-  std::size_t sync_disks = 0;   // with `sync`: a write waits for so many disks, or for a quorum
+  std::size_t sync_disks = 0;   // A write waits for so many disks, and for a quorum of them.
   store::Limits limits;
-  std::size_t quorum_disks = 0;  // the same, while the member runs under `quorum`
 };
 
 class ReplicaDriver final : public PeerTopic {
@@ -64,6 +63,7 @@ class ReplicaDriver final : public PeerTopic {
 
   store::Replica& replica() const { return *replica_; }
   bool has_disk() const { return options_.disk != nullptr; }
+  bool syncs() const { return options_.sync_disks > 0; }
   // Writes may commit without this member, so a read needs a barrier.
   bool may_lag() const { return !group_.voters.empty(); }
 

@@ -25,6 +25,26 @@ auto by_epoch(const store::Version& version) {
   return std::tuple(version.epoch, version.number, version.dot);
 }
 
+std::int64_t in_number(Epoch epoch) {
+  return std::min(static_cast<std::int64_t>(epoch), kHighestEpochInNumber) << kBitsOfWrites;
+}
+
+// Other writes have their epoch in their number, and claims have an epoch of their own.
+bool is_written_under_keep_all(const store::Version& version) {
+  return version.epoch != epoch_of_claims(view_of(version.epoch)) &&
+         version.number < in_number(version.epoch);
+}
+
+// Histories that have diverged before the ring took up `quorum` were all acknowledged, and their
+// epochs fence nothing. So the longer one goes on, as it would have under `keep_all`.
+const store::Version* latest(const store::Versions& versions) {
+  if (versions.size() < 2 || !std::ranges::all_of(versions, is_written_under_keep_all))
+    return best(versions, by_epoch);
+  return best(versions, [](const store::Version& version) {
+    return std::tuple(version.value.has_value(), version.number, version.dot);
+  });
+}
+
 }  // namespace
 
 bool has_state(const store::Record& record) {
@@ -37,8 +57,7 @@ Epoch highest_epoch(const store::Versions& versions) {
 }
 
 std::int64_t next_number(const store::Versions& versions, Epoch epoch) {
-  std::int64_t number = std::min(static_cast<std::int64_t>(epoch), kHighestEpochInNumber)
-                        << kBitsOfWrites;
+  std::int64_t number = in_number(epoch);
   for (const store::Version& version : versions) number = std::max(number, version.number);
   return number + 1;
 }
@@ -50,7 +69,7 @@ std::int64_t next_in_history(const store::Versions& versions) {
 
 const store::Version* to_restore(const store::Versions& versions, const Basis& basis,
                                  Consistency consistency) {
-  if (consistency == Consistency::fenced) return best(versions, by_epoch);
+  if (consistency == Consistency::fenced) return latest(versions);
   return best(versions, [&](const store::Version& version) {
     const bool own = consistency == Consistency::branching && includes(basis, version);
     return std::tuple(version.value.has_value(), own, version.number, version.dot);
@@ -92,8 +111,11 @@ Standing standing_of(const store::Versions& versions, const Basis& basis, Consis
   const Standing current =
       std::ranges::any_of(versions, has_value) ? Standing::latest : Standing::unsaved;
   if (versions.empty()) return current;
-  if (consistency != Consistency::branching)
-    return includes(basis, *best(versions, by_epoch)) ? current : Standing::stale;
+  if (consistency != Consistency::branching) {
+    const store::Version* const counts =
+        consistency == Consistency::fenced ? latest(versions) : best(versions, by_epoch);
+    return includes(basis, *counts) ? current : Standing::stale;
+  }
   if (!diverged_from(versions, basis)) return current;
   const auto is_own = [&](const auto& each) { return includes(basis, each) && has_value(each); };
   return std::ranges::any_of(versions, is_own) ? Standing::diverged : Standing::stale;

@@ -13,7 +13,8 @@
 namespace supervisorring {
 
 enum class Consistency : std::uint8_t {
-  // `quorum`: the version with the highest epoch counts. Others were never acknowledged.
+  // `quorum`: the version with the highest epoch counts. Others were never acknowledged, unless
+  // all are from a time under `keep_all`.
   fenced,
   // `keep_all`: a write replaces only its basis, so concurrent versions stay until they are merged.
   branching,

@@ -91,6 +91,7 @@ std::string Database::why_not_create(Instant now) const {
   for (const auto& [node, peer] : peers_.connected)
     if (peer.store.is_binary() && (!ring_.settled() || ring_.is_up(node)))
       return "although " + to_text(node) + " has had some. Check the URL, or restore the schema";
+  if (!settings_.founder->may_found()) return "and " + settings_.founder->why_unfounded();
   const bool may_hear = !ring_.settled() && now - started_ < kMembersAreHeard;
   return may_hear ? "and the node does not know its ring yet" : "";
 }

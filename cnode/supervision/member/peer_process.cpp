@@ -270,7 +270,7 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
   if (const auto peer = parts_.peers.connected.find(node); peer != parts_.peers.connected.end()) {
     if (!peer->second.key.is_reference()) peer->second.key = context.make_ref();
     hello.key = peer->second.key;
-    if (peer->second.is_outdated) hello.supervisors.clear();
+    if (peer->second.is_outdated()) hello.supervisors.clear();
   }
   // Release 0.9 sends a large state only to a member that has `pieces`.
   std::vector<Term::Pair> entries{{atom("release"), to_term(kThisRelease)},
@@ -300,7 +300,7 @@ void PeerProcess::announce_supervisor(ProcessContext& context, const Term& name)
   const PeerRuns runs{name, sup->runs(), sup->flags.members, sup->lacking.empty()};
   const Term news = encode_peer_message({context.self(), runs});
   for (const auto& [node, peer] : parts_.peers.connected) {
-    if (peer.hello && !peer.is_outdated) context.send(tuple(kPeerName, node), news);
+    if (peer.hello && !peer.is_outdated()) context.send(tuple(kPeerName, node), news);
     else if (peer.hello || !peer.has_no_such_process) send_hello(context, node, false);
   }
   parts_.resolver.refresh(context, {name});
@@ -327,7 +327,7 @@ void PeerProcess::became_legacy(ProcessContext& context, const Term& node) {
 void PeerProcess::handle_peer_message(ProcessContext& context, const Term& message) {
   PeerInfo* const peer = message[1].is_pid() ? parts_.peers.find(message[1].node()) : nullptr;
   if (peer) peer->is_heard = true;
-  if (peer && peer->is_outdated && !is_hello_or_gossip(message[2])) return;
+  if (peer && peer->is_outdated() && !is_hello_or_gossip(message[2])) return;
   auto decoded = decode_peer_message(message);
   if (!decoded) return context.log(LogLevel::warning, decoded.error());
   const Term node = decoded->from.node();
@@ -390,8 +390,8 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   peer.hello = hello;
   peer.hello->entries = Term();  // the topics keep what they need of them
   peer.legacy = false;
-  peer.is_outdated = release_in(hello.entries) < kOldestPeer;
-  if (peer.is_outdated) {
+  peer.release = release_in(hello.entries);
+  if (peer.is_outdated()) {
     peer.hello->supervisors.clear();
     peer.hello->members.clear();
     peer.hello->named.emplace();
@@ -412,7 +412,7 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
 
 // A new node tries to join an outdated member and is refused, instead of founding an empty ring.
 void PeerProcess::tell_topics(ProcessContext& context, const Term& node, const Term& entries) {
-  const bool is_outdated = parts_.peers.connected.at(node).is_outdated;
+  const bool is_outdated = parts_.peers.connected.at(node).is_outdated();
   for (PeerTopic* topic : parts_.topics) {
     if (is_outdated && topic != parts_.settings.nano_ring && topic != &parts_.connected)
       topic->gone(context, node);

@@ -86,17 +86,17 @@ struct SupervisionState {
   ViewDriver views{ring, settings, peers, electorate, peer_box, supervisors};
   Draining draining{ring, settings, peers, views, supervisors, move_rate};
   Weights weights{ring, settings};
-  ConnectedNodes connected{ring, settings, peers, supervisors};
+  ConnectedNodes connected{ring, settings, peers, views, supervisors};
   DroppedStates dropped;
   AmbiguousExits ambiguous_exits;
   ChildFaults faults{ring, supervisors};
   Stores stores;
   std::optional<DatabaseWatch> database_watch;
   ClusterMerge merge{views, stores.records, stores.checkpoints, peer_box};
-  PolicyAgreement policy{settings, peers, views, stores};
+  PolicyAgreement policy{settings, peers, peer_box, views, stores, supervisors};
   BypassedOwners bypassed{settings, supervisors};
   LinkWatch links{settings, peers, views, stores};
-  Availability availability{ring, views, connected, stores, links};
+  Availability availability{ring, views, policy, connected, stores, links};
   // They are not owned. A member has to hear of the views before it hears of the maps.
   std::vector<PeerTopic*> topics{&electorate,     &views,  &draining,  &weights, &stores.lists,
                                  &stores.records, &faults, &connected, &merge,   &availability};

@@ -69,6 +69,14 @@ Result<bool> parse_ring(const Term& map, PortAttach& out) {
     out.data_dir = std::string(data_dir.bytes());
   else if (!data_dir.is_nil() && !data_dir.is_atom("default"))
     return expected("data_dir as a binary or default", data_dir);
+
+  const Term environment = value_of(map, "environment");
+  if (environment.is_atom("development")) out.environment = BeamEnvironment::development;
+  if (environment.is_atom("production")) out.environment = BeamEnvironment::production;
+  const Term origin = value_of(map, "data_dir_origin");
+  out.lacks_data_dir = origin.is_atom("in_release");
+  if (origin.is_tagged("held", 2)) out.held_directory = origin[1].as_text().value_or("?");
+
   const Term beam = value_of(map, "beam");
   const Term elixir = beam.is_map() ? value_of(beam, "elixir") : Term();
   if (!elixir.is_atom("true") && !elixir.is_atom("false"))

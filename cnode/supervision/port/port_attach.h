@@ -41,6 +41,9 @@ struct PortSupervisor {
   std::vector<PortChild> children;  // oldest first
 };
 
+// Mix and a release say what a node is for. Otherwise its name does.
+enum class BeamEnvironment : std::uint8_t { unknown, development, production };
+
 struct PortAttach {
   Term node;
   int otp = 25;                     // 25 stands for older releases too, 26 for newer ones
@@ -51,6 +54,9 @@ struct PortAttach {
   std::vector<PortSupervisor> supervisors;
   std::vector<Term> join;
   std::optional<std::string> data_dir;
+  BeamEnvironment environment = BeamEnvironment::unknown;
+  bool lacks_data_dir = false;  // These two are as in cluster/member/founder.h.
+  std::string held_directory;
   int os_pid = 0;      // of the BEAM
   bool elixir = true;  // has 'Elixir.Supervisor', which legacy members call
 };

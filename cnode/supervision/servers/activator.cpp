@@ -155,7 +155,8 @@ void Activator::answer_caller(ProcessContext& context, const Term& from, const T
 void Activator::note_failed_activation(ProcessContext& context, const Term& id,
                                        const Term& reason) {
   const ActivationFailure kind = classify_activation_failure(reason);
-  if (kind == ActivationFailure::shutdown) return;
+  // The health reports a missing founding by itself, and only while it lasts.
+  if (kind == ActivationFailure::shutdown || parts_.settings.founder->awaits_founding()) return;
 
   ServerFailures& failures = sup_.servers->failures();
   const std::string summary = failure_summary(reason), whole = whole_reason(reason);

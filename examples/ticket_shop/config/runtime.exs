@@ -1,7 +1,6 @@
 import Config
 
-# Connected nodes form one ring. In production, two of the three must be up.
-config :supervisorring,
-  join: :connected,
-  partitions: :quorum,
-  cluster_size: if(config_env() == :prod, do: 3, else: 1)
+# A deploy must not replace this directory.
+if config_env() == :prod do
+  config :supervisorring, data_dir: System.fetch_env!("DATA_DIR")
+end

@@ -19,11 +19,6 @@ defmodule Chaos.Readme do
   def config(checkout),
     do: "import Config\n" <> block(checkout, "elixir config", "config :supervisorring")
 
-  @doc "Returns the application's settings in production."
-  @spec settings(Path.t()) :: keyword()
-  def settings(checkout),
-    do: Config.Reader.eval!("README.md", config(checkout), env: :prod)[:supervisorring]
-
   @doc "Returns the arguments of a shell command that builds or runs the C++ server."
   @spec arguments(Path.t(), String.t()) :: [String.t()]
   def arguments(checkout, command) do

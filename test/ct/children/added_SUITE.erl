@@ -191,7 +191,7 @@ what_was_answered_outlives_the_whole_ring_again_and_again(_Config) ->
     end, {[], [], []}, ?SETTLE_MS).
 
 synced_members(Names) ->
-    Members = dropin_kit:members(Names, #{list_sync => true}),
+    Members = dropin_kit:members(Names, #{sync => true}),
     start(Members),
     Members.
 
@@ -337,10 +337,10 @@ beside_a_legacy_member_a_handler_is_needed(_Config) ->
 
 %% What the cases share
 
-%% What it has answered is on its disk: without --list-sync the last tenth of a second may be lost.
+%% What it has answered is on its disk.
 start_program(Name) ->
     Dev = atom_to_list(node_name("power")),
-    ring_cluster:start_ringnode(Name, ["--join", Dev, "--supervisor", "added", "--list-sync"]).
+    ring_cluster:start_ringnode(Name, ["--join", Dev, "--supervisor", "added"]).
 
 native({room, N}) ->
     #{id => {room, N}, start => {counter, start_link, [N]}}.

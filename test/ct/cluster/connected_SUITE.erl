@@ -70,7 +70,7 @@ a_lone_node_founds_no_quorum(_Config) ->
     ?assertEqual(?IDS, counts(A)).
 
 a_stranger_gets_a_warning(_Config) ->
-    [A, B] = [member(Name, #{join => nil}) || Name <- ["a", "b"]],
+    [A, B] = [member(Name, #{join => []}) || Name <- ["a", "b"]],
     connect(A, B),
     Warning = "'b@127.0.0.1' is connected and runs the supervisor counters",
     eventually(fun() -> length(dropin_kit:lines(A, Warning)) end, 1, 15000),

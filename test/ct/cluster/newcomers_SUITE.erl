@@ -241,8 +241,8 @@ a_ring_changes_its_policy_by_restarts(_Config) ->
     Ids = ids(unported),
     Definition = {call, specs(Ids, unported)},
     Names = ["a", "b", "c"],
-    A = beam("a", [], Definition, #{}),
-    First = [A | [beam(Name, [A], Definition, #{}) || Name <- tl(Names)]],
+    A = beam("a", [], Definition, #{partitions => keep_all}),
+    First = [A | [beam(Name, [A], Definition, #{partitions => keep_all}) || Name <- tl(Names)]],
     await_nodes(A, Ids, Names),
     set(A, Ids),
 

@@ -123,7 +123,8 @@ a_child_that_both_sides_added(Config) ->
 %% The other side had claimed a newer epoch, and the copy that stayed could not save any more.
 a_child_that_ran_twice_goes_on_saving(Config) ->
     Net = proplists:get_value(net, Config),
-    Members = beams(Config, [1, 2], ["-kernel", "prevent_overlapping_partitions", "false"]),
+    Members = beams(Config, [1, 2], ["-kernel", "prevent_overlapping_partitions", "false"],
+                    #{partitions => keep_all}),
     On = fun(#{ask := Ask}, Fun) -> in(Ask, Fun) end,
     [On(Member, fun() ->
          {ok, Sup} = supervisorring_plain:start_link([{name, twice}]), unlink(Sup)
@@ -149,7 +150,8 @@ a_child_that_ran_twice_goes_on_saving(Config) ->
 %% After a merge without `conflict', the next failover restores the state that survived it.
 a_dropped_state_does_not_come_back(Config) ->
     Net = proplists:get_value(net, Config),
-    Members = beams(Config, [1, 2], ["-kernel", "prevent_overlapping_partitions", "false"]),
+    Members = beams(Config, [1, 2], ["-kernel", "prevent_overlapping_partitions", "false"],
+                    #{partitions => keep_all}),
     Ids = lists:seq(1, 20),
     Call = fun(#{ask := Ask}, Request) ->
         in(Ask, fun() -> [supervisorring:call(dropping, Id, Request, 15000) || Id <- Ids] end)
@@ -181,11 +183,13 @@ handle_cast({add, More}, Count) -> {noreply, Count + More}.
 conflict(Other, Kept) -> gen_server:cast(Kept, {add, gen_server:call(Other, get)}).
 
 a_minority_under_quorum(Config) ->
-    minority_stops(Config, programs(Config, [1, 2, 3], ["--partitions", "quorum"])).
+    minority_stops(Config, programs(Config, [1, 2, 3],
+                                    ["--partitions", "quorum", "--bootstrap", "auto"])).
 
 a_minority_of_beams_under_quorum(Config) ->
-    minority_stops(Config, beams(Config, [1, 2, 3], ["-kernel", "prevent_overlapping_partitions",
-                                                     "false"], #{partitions => quorum})).
+    minority_stops(Config, beams(Config, [1, 2, 3],
+                                 ["-kernel", "prevent_overlapping_partitions", "false"],
+                                 #{partitions => quorum, bootstrap => auto})).
 
 %% The first is cut from the others: they run everything, it runs nothing and says why.
 minority_stops(Config, [#{ask := Ask, node := Node, sup := Sup} = First | Others] = Members) ->

@@ -20,7 +20,7 @@ all() ->
      empty_nodes_wait_for_the_bootstrap, a_lone_node_keeps_its_data_under_a_new_name,
      a_c_node_names_the_cause_to_its_callers, displaced_states_are_restored,
      epochs_exceed_those_of_the_younger_cluster, a_restored_cluster_stays_apart,
-     an_empty_cluster_joins_a_restored_one, servers_under_the_default_policy_are_told_the_risk].
+     an_empty_cluster_joins_a_restored_one].
 
 a_lost_quorum_is_explained_and_forced_through_a_new_node(_Config) ->
     [A, B, C] = ring(["a", "b", "c"], ?README),
@@ -124,16 +124,6 @@ an_empty_cluster_joins_a_restored_one(Config) ->
     true = in(Empty, fun() -> net_kernel:connect_node(Node) end),
     server_kit:await_owners(Empty, pool, ["e", "r"]),
     ?assertEqual(1000, call(Empty, 1, get)).
-
-servers_under_the_default_policy_are_told_the_risk(_Config) ->
-    Told = fun(Member) ->
-        length([Text || {notice, Text, _} <- in(Member, fun log_lines:events/0),
-                        has(Text, "default partition policy")])
-    end,
-    [Chosen, _] = ring(["c", "d"], #{join => connected, partitions => keep_all}),
-    [Default, _] = ring(["a", "b"], #{join => connected}),
-    eventually(fun() -> Told(Default) end, 1, 10000),
-    ?assertEqual(0, Told(Chosen)).
 
 displaced_states_are_restored(_Config) ->
     [#{node := Node} = Lone] = ring(["a"], (?README)#{cluster_size := 1}),

@@ -131,7 +131,8 @@ an_unblamed_death_quarantines_nobody(Config) ->
     eventually(fun() -> call(Beam, innocent, fine) end, ok, 10000).
 
 operators_act_while_no_member_can_own(Config) ->
-    #{node := Node} = Beam = beam(#{}, []),
+    %% A founded cluster would stop altogether with two of its three voters.
+    #{node := Node} = Beam = beam(#{partitions => keep_all}, []),
     _ = c_nodes(Config, Beam, ["x", "y"], []),
     [{ok, _} = add(Beam, Id, fine) || Id <- [kept, deleted]],
     File = break(Config, Beam),

@@ -117,7 +117,7 @@ kill(#{ask := Beam}) ->
 
 start(#{net := Net}, {beam, I}, Ring) ->
     Beam = ring_cluster:start_dropin({"beam" ++ integer_to_list(I), netns:site(Net, I)},
-                                     #{join => nodes_of(Ring)},
+                                     #{join => nodes_of(Ring), partitions => keep_all},
                                      ["-kernel", "prevent_overlapping_partitions", "false"]),
     in(Beam, fun() ->
         ok = logger:remove_handler(log_lines),  % it keeps them all

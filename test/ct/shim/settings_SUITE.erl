@@ -69,8 +69,8 @@ a_wrong_value_stops_the_start(Config) ->
                          {http, <<"localhost">>}, {workers, [1, x]}, {data_dir, {a, b}},
                          {store, disk}, {log_level, loud}, {migrate_timeout_ms, 5}]],
     ?assertNotEqual([], dropin_kit:lines(Config, "weight is 17: expected an integer from 1 to 16")),
-    ?assertMatch({cluster_size, nil, _},
-                 refusal(Config, #{join => connected, partitions => quorum})).
+    ?assertMatch({bootstrap, manual, _},
+                 refusal(Config, #{bootstrap => manual, partitions => keep_all})).
 
 no_error_shows_a_password(Config) ->
     [?assertMatch({store, '(hidden)', _}, refusal(Config, #{store => Url}))

@@ -9,14 +9,15 @@
 suite() -> [{timetrap, {seconds, 60}}].
 
 all() ->
-    [another_working_directory_finds_the_data, a_renamed_release_finds_its_volume,
-     a_renamed_node_without_a_program_finds_its_files,
-     a_node_inside_its_release_uses_the_root, data_below_bin_is_still_found,
-     a_release_remembers_its_data_dir].
+    [the_directory_that_0_9_has_linked_is_named, the_directory_of_a_former_name_is_named,
+     a_node_does_not_start_empty_above_its_store, a_node_inside_its_release_uses_the_root,
+     data_below_bin_is_still_found, a_node_without_a_name_keeps_its_data,
+     the_peers_of_a_test_keep_theirs_elsewhere].
 
-another_working_directory_finds_the_data(Config) ->
-    [Home, Other] = [folder(Name, Config) || Name <- ["home", "other"]],
-    First = start("a", Home, []),
+the_directory_that_0_9_has_linked_is_named(Config) ->
+    [Home, Other, State] = [folder(Name, Config) || Name <- ["home", "other", "state"]],
+    Args = ["-env", "XDG_STATE_HOME", State],
+    First = start("a", Home, Args),
     ?assertEqual(1, add(First)),
     ?assertMatch([_], dropin_kit:lines(First, "the empty data directory " ++ Home ++ "/data/a")),
     in(First, fun() ->
@@ -25,43 +26,81 @@ another_working_directory_finds_the_data(Config) ->
     end),
     ?assertEqual(2, add(First)),
     stop(First, Home),
-    ?assertEqual(1, add(start("neighbour", Home, []))),
-    Second = start("a", Other, []),
-    ?assertEqual(3, add(Second)),
-    ?assertMatch([_], dropin_kit:lines(Second, "uses " ++ Home ++ "/data/a")),
-    ?assertEqual([], filelib:wildcard("*", Other)).
+    ?assertEqual(1, add(start("neighbour", Home, Args))),
+    ?assertEqual([], filelib:wildcard("*", State)),
 
-a_renamed_release_finds_its_volume(Config) ->
+    Link = filename:join(folder("state/supervisorring", Config), ring_cluster:node_name("a")),
+    ok = file:make_symlink(Home ++ "/data/a", Link),
+    assert_names(Home ++ "/data/a", "a", Other, Args, nil),
+    ?assertEqual([], filelib:wildcard("*", Other)),
+    ?assertEqual(3, add(start("a", Other, Args, Home ++ "/data/a"))).
+
+the_directory_of_a_former_name_is_named(Config) ->
     Root = folder("it's a release", Config),
     Release = ["-env", "RELEASE_ROOT", Root],
     First = start("app-1", Root, Release),
     ?assertEqual(1, add(First)),
     stop(First, Root),
-    Second = start("app-2", folder("elsewhere", Config), Release),
-    ?assertEqual(2, add(Second)),
+    assert_names(Root ++ "/data/app-1", "app-2", folder("elsewhere", Config), Release, nil),
+    ?assertEqual(2, add(start("app-2", Root, Release, Root ++ "/data/app-1"))),
     ?assertEqual(1, add(start("beside", Root, Release))),
-    ?assertEqual(["data/app-2", "data/beside"], filelib:wildcard("data/*", Root)).
+    ?assertEqual(["data/app-1", "data/beside"], filelib:wildcard("data/*", Root)).
 
-a_renamed_node_without_a_program_finds_its_files(Config) ->
-    Root = folder("client", Config),
-    ok = file:write_file(filename:join(folder("client/data/former", Config), "ring"), ""),
-    Beam = ring_cluster:start_beam("client", ["-env", "RELEASE_ROOT", Root]),
-    in(Beam, fun() ->
-        ok = file:set_cwd(Root),
-        ok = application:set_env(supervisorring, program, false),
-        supervisorring_data_dir:path()
-    end),
-    ?assertEqual(["data/client/ring"], filelib:wildcard("data/*/ring", Root)).
+a_node_does_not_start_empty_above_its_store(Config) ->
+    Root = folder("volume", Config),
+    First = start("app", Root, []),
+    ?assertEqual(1, add(First)),
+    stop(First, Root),
+    assert_names(Root ++ "/data/app", "app", Root, [], Root ++ "/data").
 
-a_release_remembers_its_data_dir(Config) ->
-    [Root, Volume] = [folder(Name, Config) || Name <- ["release", "volume"]],
-    Run = fun(DataDir) ->
-        Beam = start("app", Root, ["-env", "RELEASE_ROOT", Root], DataDir),
-        Seen = {add(Beam), length(dropin_kit:lines(Beam, "does not serve its data in " ++ Volume))},
-        stop(Beam, Volume),
-        Seen
+%% It had a temporary directory, even with `data_dir'.
+a_node_without_a_name_keeps_its_data(Config) ->
+    Root = folder("unnamed", Config),
+    Start = fun(Dir) -> run(unnamed(), Root, Dir) end,
+    [begin
+         First = Start(Dir),
+         ?assertEqual(1, add(First)),
+         Beside = Start(Dir),
+         {'EXIT', {_, {_, _, [_, _, _, Options]}}} =
+             in(Beside, fun() -> catch supervisorring:call(tallies, 1, {add, 1}, 1000) end),
+         ?assertMatch(<<"another VM uses the data directory /", _/binary>>,
+                      proplists:get_value(unavailable, Options)),
+         server_kit:supervise(Beside, [{name, plain}]),
+         Spec = #{id => 1, start => {gen_event, start_link, []}},
+         ?assertMatch({error, <<"another VM uses the data directory /", _/binary>>},
+                      in(Beside, fun() -> supervisorring:start_child(plain, Spec) end)),
+         [stop(Beam, Root) || Beam <- [First, Beside]],
+         Again = Start(Dir),
+         ?assertEqual(2, add(Again)),
+         stop(Again, Root)
+     end || Dir <- [nil, "volume"]].
+
+the_peers_of_a_test_keep_theirs_elsewhere(Config) ->
+    Root = folder("tests", Config),
+    Runner = ring_cluster:start_beam("runner", []),
+    Count = fun() ->
+        Args = ["-setcookie", atom_to_list(erlang:get_cookie()), "-pa" | code:get_path()],
+        {ok, Peer, Node} = peer:start(#{name => peer, host => "127.0.0.1", args => Args}),
+        try erpc:call(Node, ?MODULE, count_and_stop, [ring_cluster:executable()])
+        after peer:stop(Peer)
+        end
     end,
-    ?assertEqual([{1, 0}, {2, 0}, {1, 1}], lists:map(Run, [Volume ++ "/data/app", nil, "typo"])).
+    ?assertEqual([1, 2], in(Runner, fun() ->
+        ok = file:set_cwd(Root),
+        os:putenv("TMPDIR", folder("temporary", Config)),
+        register(eunit_server, self()),
+        [Count(), Count()]
+    end)),
+    ?assertEqual([], filelib:wildcard("*", Root)).
+
+count_and_stop(Program) ->
+    ok = application:set_env(supervisorring, program, Program, [{persistent, true}]),
+    {ok, _} = application:ensure_all_started(supervisorring),
+    {ok, Top} = supervisorring:start_link([{name, tallies}, {on_demand, tally_server}]),
+    unlink(Top),
+    try supervisorring:call(tallies, 1, {add, 1}, 20000)
+    after application:stop(supervisorring)
+    end.
 
 %% Phoenix's bin/server put the data into bin/data, beside the volume.
 a_node_inside_its_release_uses_the_root(Config) ->
@@ -80,7 +119,7 @@ data_below_bin_is_still_found(Config) ->
         Beam = start(Name, Bin, Args),
         try add(Beam) after stop(Beam, Bin) end
     end,
-    ?assertEqual([1, 2, 3], [Run("old", []), Run("old", Release), Run("renamed", Release)]).
+    ?assertEqual([1, 2], [Run("old", []), Run("old", Release)]).
 
 folder(Name, Config) ->
     Folder = filename:join(proplists:get_value(priv_dir, Config), Name),
@@ -89,12 +128,33 @@ folder(Name, Config) ->
 
 start(Name, Folder, Args) -> start(Name, Folder, Args, nil).
 
-start(Name, Folder, Args, Dir) ->
-    Beam = ring_cluster:start_beam(Name, Args),
-    ok = in(Beam, fun() -> log_lines:start(), file:set_cwd(Folder) end),
-    {ok, _} = dropin_kit:start(Beam, ring_cluster:executable(), #{data_dir => Dir, sync => true}),
+start(Name, Folder, Args, Dir) -> run(ring_cluster:start_beam(Name, Args), Folder, Dir).
+
+unnamed() ->
+    Args = ["-pa" | code:get_path()],
+    {ok, Peer, Node} = peer:start_link(#{connection => standard_io, args => Args}),
+    #{peer => Peer, node => Node}.
+
+run(Beam, Folder, Dir) ->
+    {ok, _} = start_application(Beam, Folder, Dir),
     server_kit:supervise(Beam, [{name, tallies}, {on_demand, tally_server}]),
     Beam.
+
+start_application(Beam, Folder, Dir) ->
+    Env = #{data_dir => Dir, bootstrap => auto, program => ring_cluster:executable()},
+    in(Beam, fun() ->
+        log_lines:start(),
+        ok = file:set_cwd(Folder),
+        ring_cluster:configure(Env),
+        application:ensure_all_started(supervisorring)
+    end).
+
+assert_names(Used, Name, Folder, Args, Dir) ->
+    Beam = ring_cluster:start_beam(Name, Args),
+    ?assertMatch({error, {_, {{invalid_config, data_dir, _, _}, _}}},
+                 start_application(Beam, Folder, Dir)),
+    ?assertMatch([_ | _], dropin_kit:lines(Beam, "set data_dir to " ++ Used ++ " if that has")),
+    ring_cluster:stop_beam(Beam).
 
 stop(Beam, Folder) ->
     ok = in(Beam, fun() -> application:stop(supervisorring) end),

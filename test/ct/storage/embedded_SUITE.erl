@@ -152,7 +152,8 @@ a_lone_member_refuses_a_damaged_log(_Config) ->
      end || Name <- ["states", "children"]].
 
 a_damaged_list_is_repaired(_Config) ->
-    Env = #{join => connected},
+    %% A founded pair does not survive the crash of its tie-breaker.
+    Env = #{join => connected, partitions => keep_all},
     [First, Second] = ring(["a", "b"], Env),
     Spec = #{id => 1, start => {gen_event, start_link, []}},
     server_kit:supervise(Second, [{name, plain}]),

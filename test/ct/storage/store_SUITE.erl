@@ -123,9 +123,9 @@ a_store_in_memory_keeps_states_off_the_disk(_Config) ->
 
 %% They are more than a member keeps of recent changes, so the new one fetches the whole map.
 a_new_member_gets_large_states(_Config) ->
-    [First] = with_children(["store1"], #{}),
+    [First] = with_children(["store1"], #{partitions => keep_all}),
     [ok = call(First, Id, {save, Part, large(Id)}) || Id <- ?IDS, Part <- [a, b, c]],
-    Second = start("store2", #{join => [node_name("store1")]}),
+    Second = start("store2", #{join => [node_name("store1")], partitions => keep_all}),
     eventually(Second, fun() -> supervisor:which_children(?SUP) =/= [] end, true, 20000),
     ?assertMatch([_], dropin_kit:lines(Second, "has fetched the children and checkpoints")),
     ring_cluster:kill_together([First]),

@@ -21,9 +21,11 @@ all() ->
 an_unnamed_release_grows_to_three(_Config) ->
     Env = (?README)#{cluster_size := 1, data_dir => data_dir("a")},
     Release = [{"RELEASE_ROOT", data_dir("release")}],
-    ?assertEqual([{1, false}, {1, true}, {2, false}],
-                 [add_without_a_name(Env, Variables) || Variables <- [Release, [], Release]]),
-    joins_a_younger_cluster_with(2).
+    {timeout, {_, _, [_, _, _, Details]}} = add_without_a_name(Env, Release),
+    ?assert(has(proplists:get_value(unavailable, Details), "set bootstrap: :auto")),
+    ?assertEqual([1, 2, 3], [add_without_a_name(Env#{bootstrap => auto}, Variables)
+                             || Variables <- [Release, [], Release]]),
+    joins_a_younger_cluster_with(3).
 
 a_node_under_keep_all_grows_to_three(_Config) ->
     [First] = ring(["a"], #{}),
@@ -69,7 +71,11 @@ a_move_to_postgres_and_back(Config) ->
      end || Store <- ["", "memory"]],
     ?assertEqual(file:read_file(Record), file:read_file(filename:join(data_dir("a"), "store"))),
     ok = file:delete(Record),
-    await_log(counting(2, #{}), "has left PostgreSQL").
+    %% The node cannot tell whether the other member still runs.
+    Back = embedded_kit:start("a", [], #{}),
+    await_log(Back, "has left PostgreSQL"),
+    {0, _} = command(Node, ["bootstrap"]),
+    ?assertEqual(2, call(Back, 1, {add, 1})).
 
 a_schema_is_found_under_both_spellings(Config) ->
     Server = postgres_kit:start("database"),
@@ -104,7 +110,7 @@ joins_a_younger_cluster_with(Count) ->
     ?assertEqual([Count, 100], [call(New, Id, get) || Id <- [1, 2]]),
     ?assert(status(Old, displaced)).
 
-%% Returns the new count, and whether the node has warned that it keeps nothing.
+%% Returns the new count, or the reason why the call has failed.
 add_without_a_name(Env, Variables) ->
     Paths = [filename:dirname(code:which(Module)) || Module <- [?MODULE, supervisorring]],
     {ok, Peer, _} =
@@ -114,11 +120,10 @@ add_without_a_name(Env, Variables) ->
     end.
 
 add_and_stop(Env) ->
-    log_lines:start(),
     ring_cluster:configure(Env),
     {ok, _} = application:ensure_all_started(supervisorring),
     {ok, Pool} = 'Elixir.Supervisorring':start_link([{name, pool}, {on_demand, tally_server}]),
     unlink(Pool),
-    Count = supervisorring:call(pool, 1, {add, 1}, 20000),
+    Count = try supervisorring:call(pool, 1, {add, 1}, 10000) catch exit:Reason -> Reason end,
     ok = application:stop(supervisorring),
-    {Count, has([Text || {warning, Text, _} <- log_lines:events()], "keeps no data")}.
+    Count.

@@ -53,13 +53,15 @@ inline CLI::Option* add_leave_timeout(CLI::App& command, std::chrono::millisecon
 }
 
 inline void add_partitions(CLI::App& command, CNodeOptions& options) {
-  add_choice(command, "--partitions", options.partitions, {"keep-all", "quorum"},
-             "network partition policy: with keep-all each side runs all children, and with "
-             "quorum a minority stops (default: that of the ring, or keep-all)");
+  add_choice(
+      command, "--partitions", options.partitions, {"keep-all", "quorum"},
+      "network partition policy: with keep-all each side runs all children, and with "
+      "quorum a minority stops (default: that of the ring, which is quorum once it is founded)");
   add_number(command, "--cluster-size", options.cluster_size, 1, 4096,
-             "under quorum, the least number of voters (default: as other members say, or 3)");
+             "the least number of voters (default: as other members say, or by graceful stops)");
   add_choice(command, "--bootstrap", options.bootstrap, {"auto", "manual"},
-             "with manual, empty nodes found a cluster only by ringnode bootstrap (default: auto)");
+             "with manual, empty nodes found a cluster only by ringnode bootstrap (default: auto "
+             "with a loopback name, else manual)");
 }
 
 inline void add_store(CLI::App& command, CNodeOptions& options) {
@@ -79,16 +81,13 @@ inline void add_store(CLI::App& command, CNodeOptions& options) {
       .add_flag_function(
           "--sync",
           [&options](std::int64_t count) { (count > 0 ? options.sync : options.no_sync) = true; },
-          "acknowledge children and checkpoints only when they are on disk")
+          "have writes wait for at least --list-copies disks")
       ->transform(unpadded);
   command
-      .add_flag("--no-sync", options.no_sync,
-                "acknowledge checkpoints from memory, even under --partitions quorum")
+      .add_flag("--no-sync", options.no_sync, "acknowledge children and checkpoints from memory")
       ->transform(unpadded);
   add_number(command, "--list-copies", options.list_copies, 1, 1000,
              with_default("replicas that must acknowledge a dynamic child", options.list_copies));
-  command.add_flag("--list-sync", options.list_sync, "as --sync, for children only")
-      ->transform(unpadded);
 }
 
 // Adds the settings that a C node and a port program have in common.

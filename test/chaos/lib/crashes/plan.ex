@@ -28,7 +28,7 @@ defmodule Chaos.Crashes.Plan do
       seed: seed,
       layout: layout,
       strategy: strategy,
-      configuration: :readme,
+      configuration: :defaults,
       residents: [:e, :f, :g],
       c_nodes: if(layout == :c_node, do: [:u], else: []),
       supervisors: supervisors(layout, strategy),

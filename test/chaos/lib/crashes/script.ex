@@ -21,6 +21,7 @@ defmodule Chaos.Crashes.Script do
 
     workers = if plan.layout == :c_node, do: :none, else: {:workers, [plan.build.workers]}
     for member <- plan.residents, do: Setup.start(plan, member, workers)
+    Await.founding(plan, plan.residents)
     Await.ready(plan, plan.residents, @limit_ms)
     settle(plan)
 

@@ -69,6 +69,14 @@ defmodule Chaos.Deploys.Platform do
   def start(pods, plan),
     do: pods |> Enum.sort_by(& &1.kind) |> Enum.map(&Pod.start(&1, plan)) |> await_ready(plan)
 
+  @doc "The same for the first pods, whose operator founds the cluster."
+  @spec found([Pod.t()], map()) :: [Pod.t()]
+  def found(pods, plan) do
+    started = pods |> Enum.sort_by(& &1.kind) |> Enum.map(&Pod.start(&1, plan))
+    Await.founding(plan, for(%{kind: :beam, node: node} <- started, do: node))
+    await_ready(started, plan)
+  end
+
   @doc "Each BEAM node gets traffic from the moment at which it is ready."
   @spec await_ready([Pod.t()], map()) :: [Pod.t()]
   def await_ready(pods, plan) do

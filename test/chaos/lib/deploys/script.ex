@@ -17,7 +17,7 @@ defmodule Chaos.Deploys.Script do
     {_, 0} = System.cmd("epmd", ["-daemon"])
     Traffic.create()
     kinds = [:cpp | List.duplicate(:beam, plan.size - 1)]
-    pods = Platform.start(Enum.map(kinds, &Pod.new/1), plan)
+    pods = Platform.found(Enum.map(kinds, &Pod.new/1), plan)
     fill(plan, hd(pods))
 
     {samples, pods} = Enum.map_reduce(schedule(plan), pods, &deploy(&1, &2, plan))

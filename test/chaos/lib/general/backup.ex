@@ -36,7 +36,7 @@ defmodule Chaos.Backup do
       Cluster.signal(members, "KILL")
       Await.exited(members)
       Disk.wipe(member)
-      alone = %{settings: [partitions: :quorum, cluster_size: 1], store: :embedded}
+      alone = %{settings: [bootstrap: :auto], store: :embedded}
       Setup.start(Map.merge(plan, alone), member, plan.build, [])
 
       Await.until("the empty node runs", fn ->

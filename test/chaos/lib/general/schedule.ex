@@ -43,7 +43,7 @@ defmodule Chaos.Schedule do
       Enum.random([[:a, :b, :x], [:a, :b, :x, :y], [:a, :b, :c, :x, :y], [:a, :b, :c, :x, :y]])
 
     # The rounds are drawn first, so that a seed keeps them when the kinds are restricted.
-    sync = rem(div(seed, 2), 3) == 0
+    sync = rem(div(seed, 2), 3) in if(seed in @pinned_seeds, do: [0], else: [0, 2])
     empty = %Round{policy: policy, store: choices.store, sync: sync, members: members}
     pinned? = seed in @pinned_seeds and choices.events == events(choices.store)
     events = if pinned?, do: pinned_events(seed, choices.events), else: choices.events

@@ -44,6 +44,7 @@ defmodule Chaos.General.Script do
   defp boot(%{members: [first | _] = members} = plan) do
     {founders, others} = Enum.split(members, if(plan.connected, do: 2, else: 1))
     for member <- founders, do: Setup.start(plan, member, plan.initial_build, [])
+    Await.founding(plan, founders)
     load(founders, false)
     for member <- others, do: Setup.start(plan, member, plan.initial_build, [first])
     load(others, false)

@@ -1,6 +1,6 @@
 defmodule Chaos.General.Setup do
   @moduledoc "The settings and supervisors of the members and clients of `Chaos.General.Script`."
-  alias Chaos.{Archive, Bank, Child, Cluster, Heavy, HungClient, Machine, Member, Pulses, Readme}
+  alias Chaos.{Archive, Bank, Child, Cluster, Heavy, HungClient, Machine, Member, Pulses}
 
   @on_demand [on_demand: Chaos.Account, passivate_after: 250]
   @supervisors %{
@@ -25,7 +25,7 @@ defmodule Chaos.General.Setup do
 
     options =
       if Member.beam?(member),
-        do: beam(plan, plan[:settings] || joining(plan, build, join), children(plan)),
+        do: beam(plan, plan[:settings] || joining(plan, join), children(plan)),
         else: c_node(plan, member, join)
 
     Machine.set(member, is_volatile: if(plan[:scenarios], do: 1, else: 0))
@@ -48,8 +48,15 @@ defmodule Chaos.General.Setup do
     ]
   end
 
-  defp joining(%{connected: true}, build, _join), do: Readme.settings(build.checkout)
-  defp joining(plan, _build, join), do: [join: join, partitions: plan.policy]
+  # A ring keeps its configuration through an upgrade, and release 0.9 needs `join`.
+  defp joining(%{configuration: settings}, join), do: Keyword.merge([join: join], settings)
+  defp joining(%{connected: true} = plan, _join), do: policy(plan)
+  defp joining(plan, join), do: [join: join] ++ policy(plan)
+
+  defp policy(%{configuration: settings}), do: Keyword.take(settings, [:partitions])
+  defp policy(%{policy: :quorum, store: :embedded}), do: []
+  defp policy(%{connected: true} = plan), do: [partitions: plan.policy, cluster_size: 3]
+  defp policy(plan), do: [partitions: plan.policy]
 
   defp children(plan) do
     backoff = if plan.bad_children, do: [on_crash_loop: :backoff], else: []
@@ -69,7 +76,7 @@ defmodule Chaos.General.Setup do
     names = names(plan, Enum.filter(plan.children, &Child.runs_on?(&1, member)))
 
     flags =
-      [partitions: String.replace("#{plan.policy}", "_", "-"), sync: sync(plan)] ++
+      [partitions: policy(plan)[:partitions], sync: sync(plan)] ++
         Enum.map(join, &{:join, &1}) ++ Enum.map(names, &{:supervisor, inspect(&1)})
 
     [settings: flags, env: ["CHAOS_CALLER=#{Enum.min(join)}"]]
@@ -80,5 +87,5 @@ defmodule Chaos.General.Setup do
     Enum.uniq(Enum.map(children, & &1.supervisor) ++ others)
   end
 
-  defp sync(plan), do: if(plan.sync != :default, do: plan.sync)
+  defp sync(plan), do: if(plan.sync == false, do: false)
 end

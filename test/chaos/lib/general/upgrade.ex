@@ -7,6 +7,9 @@ defmodule Chaos.Upgrade do
   The plan also has servers on demand, an archive, and a kill of a member of each release in the
   mixed ring. One member is rolled back half-way, and upgraded again. The plan ends with a restart
   of all members from their disks.
+
+  The members keep their settings. Under `keep_all` they have none, so the ring is founded when the
+  last of them is upgraded.
   """
   alias Chaos.{Child, Member, Round}
 
@@ -14,6 +17,9 @@ defmodule Chaos.Upgrade do
   @idle ~w(server_checkpoint server_both cpp_both mixed_both)a
   @busy ~w(server_migrate server_both cpp_migrate cpp_both mixed_migrate mixed_both)a
   @states 5000
+  # These are the README's and the production settings of release 0.9.
+  @readme [join: :connected, partitions: :quorum, cluster_size: 3]
+  @production @readme ++ [bootstrap: :manual]
 
   def plan(seed, choices) do
     :rand.seed(:exsss, seed)
@@ -22,6 +28,9 @@ defmodule Chaos.Upgrade do
 
     {rounds, []} =
       Enum.map_reduce(steps(Enum.shuffle(@members)), @members, fn {type, hit}, old ->
+        empty =
+          if old == [] and empty.store == :embedded, do: %{empty | policy: :quorum}, else: empty
+
         {type, old} =
           case type do
             :upgrade -> {:upgrade, old -- hit}
@@ -39,6 +48,7 @@ defmodule Chaos.Upgrade do
       members: @members,
       store: choices.store,
       sync: :default,
+      configuration: if(policy == :quorum, do: [partitions: :quorum], else: []),
       connected: false,
       bad_children: false,
       otp_defaults: true,
@@ -50,13 +60,18 @@ defmodule Chaos.Upgrade do
   end
 
   @doc """
-  Returns the variants of a plan in which each release has the settings of its README, and the new
-  nodes have new names. In one they start before the old ones stop, and in the other on their disks.
+  Returns the variants of a plan in which the members find each other by discovery, and the new
+  nodes have new names. They start before the old ones stop, or on their disks.
   """
-  def with_new_names(%{policy: :quorum} = plan) do
+  def with_new_names(plan) do
     :rand.seed(:exsss, plan.seed)
 
-    for type <- [:roll, :rename] do
+    variants =
+      if plan.policy == :quorum,
+        do: [roll: @readme, rename: @production],
+        else: [roll: [join: :connected]]
+
+    for {type, configuration} <- variants do
       {[a, b, c, d | _], [x, y | _]} =
         Member.names() |> Enum.shuffle() |> Enum.split_with(&Member.beam?/1)
 
@@ -65,15 +80,14 @@ defmodule Chaos.Upgrade do
       {rounds, _members} =
         Enum.map_reduce(Enum.shuffle([{a, c}, {b, d}, {x, y}]), members, fn {old, new}, members ->
           event = %{type: type, members: [old], newcomers: [new], delay_ms: 0}
-          round = %Round{policy: :quorum, store: plan.store, members: members, events: [event]}
+          round = %Round{policy: plan.policy, store: plan.store, members: members, events: [event]}
           {round, Round.members_after(round)}
         end)
 
-      %{plan | test: :"upgrade_by_#{type}", connected: true, members: members, rounds: rounds}
+      plan = %{plan | test: :"upgrade_by_#{type}", members: members, rounds: rounds}
+      %{plan | connected: true, configuration: configuration}
     end
   end
-
-  def with_new_names(_plan), do: []
 
   defp steps(order) do
     order

@@ -80,6 +80,14 @@ defmodule Chaos.Await do
     end)
   end
 
+  @doc "Founds the cluster once the members have met, as its operator would."
+  def founding(plan, [first | _] = members) do
+    until("the first member founds the cluster", fn ->
+      with %{up: up} when length(up) >= length(members) <- Cluster.status(first),
+           do: Cluster.command(plan[:initial_build] || plan.build, first, ["bootstrap"])
+    end)
+  end
+
   @doc "Waits until each child has one instance, on its owner, and returns the holders by id."
   def placement(plan, members) do
     until("each child runs once, on its owner", fn ->

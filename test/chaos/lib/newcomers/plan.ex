@@ -32,7 +32,6 @@ defmodule Chaos.Newcomers.Plan do
     cluster_name: "other",
     sync: true,
     sync: false,
-    list_sync: true,
     list_copies: 9,
     weight: 16,
     http: "127.0.0.1:9000",
@@ -71,7 +70,6 @@ defmodule Chaos.Newcomers.Plan do
     sync: true,
     no_sync: true,
     list_copies: 9,
-    list_sync: true,
     weight: 16,
     otp: 26,
     force: true,
@@ -117,7 +115,7 @@ defmodule Chaos.Newcomers.Plan do
 
     %{
       seed: seed,
-      configuration: Enum.at([:readme, :defaults], rem(seed, 2)),
+      configuration: Enum.at([:quorum, :defaults], rem(seed, 2)),
       residents: Enum.at([[:e, :f, :g], [:e]], rem(div(seed, 2), 2)),
       rounds: rounds,
       releases: Enum.shuffle(deploys ++ canaries),

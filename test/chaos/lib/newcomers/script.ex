@@ -23,6 +23,7 @@ defmodule Chaos.Newcomers.Script do
   def play(plan) do
     Setup.compile(plan.build)
     for member <- plan.residents, do: Setup.start(plan, member, {:release, :sound})
+    Await.founding(plan, plan.residents)
     await_ring(plan, plan.residents)
 
     for {round, number} <- Enum.with_index(plan.rounds, 1), do: play(plan, round, number * 100_000)

@@ -47,11 +47,11 @@ defmodule Chaos.Newcomers.Setup do
     "incomplete"
   end
 
+  # The README's supervisor has the legacy API, which does not join by itself.
   defp configuration(%{configuration: :defaults}), do: [join: :connected]
 
-  # A ring of one is the README's in development.
   defp configuration(plan),
-    do: Keyword.put(Readme.settings(plan.build.checkout), :cluster_size, length(plan.residents))
+    do: [join: :connected, partitions: :quorum, cluster_size: length(plan.residents)]
 
   defp c_node(plan, {:class, class}), do: [env: ["CHAOS_CLASS=#{class}"]] ++ c_node(plan, :none)
 

@@ -3,8 +3,10 @@ defmodule Chaos.Supervisor.Ring do
   The members of the class `supervisor`, and their settings. A ring maps each running member to its
   kind, which is `:legacy`, `:beam` or `:c_node`.
   """
-  alias Chaos.{Await, Cluster, Member, Readme}
+  alias Chaos.{Await, Cluster, Member}
   alias Chaos.Supervisor.{Pool, Release}
+
+  @quorum [join: :connected, partitions: :quorum, cluster_size: 3, bootstrap: :auto]
 
   @limit_ms 40_000
 
@@ -77,7 +79,7 @@ defmodule Chaos.Supervisor.Ring do
   defp beam(plan, member, release, join) do
     {joining, discovery} =
       if plan.policy == :quorum,
-        do: {Readme.settings(plan.build.checkout), [{Chaos.Discovery, "dns"}]},
+        do: {@quorum, [{Chaos.Discovery, "dns"}]},
         else: {[join: join], []}
 
     workers = if plan.beside_beam and member in [:b, :f], do: [plan.build.workers], else: []

@@ -198,7 +198,7 @@ TEST_F(Autopilot, LearnersFoundNoClusterEvenAfterARestart) {
 
 TEST_F(Autopilot, EmptyMembersWaitForAManualBootstrap) {
   add("abc");
-  at('b').around.awaits_bootstrap = true;
+  at('b').around.awaits_bootstrap = at('b').around.keeps_apart = true;
   form("abc");
   ticks(20);
   EXPECT_TRUE(refused('c', "run ringnode bootstrap"));

@@ -78,5 +78,53 @@ TEST_F(PolicyChoice, AVoterThatReturnsDoesNotFollowAStranger) {
   EXPECT_EQ(choose_policy(facts), quorum);
 }
 
+// Each of three new nodes took the others for a ring under `quorum`.
+TEST_F(PolicyChoice, NewcomersDoNotKeepEachOtherFromTheRings) {
+  facts.is_joining = true;
+  others_are({keep_all, keep_all}, {quorum, quorum});
+  for (const PartitionPolicy policy : {quorum, keep_all}) {
+    facts.own = {policy, quorum};
+    EXPECT_EQ(choose_policy(facts), keep_all);
+  }
+}
+
+TEST_F(PolicyChoice, ARingWithoutSettingsIsFoundedOnlyForAReason) {
+  others_are({}, {});
+  EXPECT_FALSE(saves_without_voters(facts));
+  EXPECT_EQ(choose_policy(facts), keep_all);
+  facts.wants_to_save = true;
+  EXPECT_EQ(choose_policy(facts), quorum);
+
+  facts.founds_itself = false;
+  EXPECT_EQ(choose_policy(facts), keep_all);
+  for (const auto reason : {&PolicyFacts::has_states, &PolicyFacts::is_ordered_to_found}) {
+    PolicyFacts with_reason = facts;
+    with_reason.*reason = true;
+    EXPECT_EQ(choose_policy(with_reason), quorum);
+  }
+}
+
+TEST_F(PolicyChoice, LegacyMembersAndThoseOf09SaveWithoutVotersAndFoundNothing) {
+  others_are({}, {});
+  facts.has_states = true;
+  std::vector<PolicyFacts> rings(4, facts);
+  rings[0].legacy = LegacyMembers::up;
+  rings[1].legacy = LegacyMembers::down;
+  rings[2].others.at(atom("b")).is_of_0_9 = true;
+  rings[3].follows_absent_beams = true;
+  for (const PolicyFacts& ring : rings) {
+    EXPECT_TRUE(saves_without_voters(ring));
+    EXPECT_EQ(choose_policy(ring), keep_all);
+  }
+}
+
+TEST_F(PolicyChoice, OnlyAChosenQuorumStaysBesideALegacyMember) {
+  facts.legacy = LegacyMembers::up;
+  facts.own = {quorum, {}};
+  EXPECT_EQ(choose_policy(facts), keep_all);
+  facts.own = {quorum, quorum};
+  EXPECT_EQ(choose_policy(facts), quorum);
+}
+
 }  // namespace
 }  // namespace supervisorring

@@ -113,5 +113,27 @@ TEST(SavedVersions, BesideOlderMembersTheHighestNumberHasTheStateAndTheHighestEp
   EXPECT_EQ(standing_of({writer, claimer}, {writer.dot}, Consistency::older), Standing::stale);
 }
 
+// At the change to `quorum`, an idle server got the history with the higher epoch.
+TEST(DivergedHistories, TheLongerOneGoesOnUnderQuorum) {
+  const auto written = [](std::int64_t writer, std::int64_t view, std::int64_t number) {
+    return store::Version{{store::Writer{writer}, 1},
+                          epoch_of_writes(ViewNumber{view}),
+                          number,
+                          store::Value::of("state")};
+  };
+  // The record may have been under `quorum` before.
+  for (const std::int64_t before : {std::int64_t{0}, next_number({}, first_epoch(ViewNumber{2}))}) {
+    const store::Version longer = written(1, 5, before + 22), shorter = written(2, 9, before + 3);
+    store::Versions versions{longer, shorter};
+    EXPECT_EQ(to_restore(versions, {}, Consistency::fenced)->dot, longer.dot);
+    EXPECT_EQ(standing_of(versions, {longer.dot}, Consistency::fenced), Standing::latest);
+    EXPECT_EQ(standing_of(versions, {shorter.dot}, Consistency::fenced), Standing::stale);
+
+    // A claim still fences a late write.
+    versions.back().epoch = epoch_of_claims(ViewNumber{9});
+    EXPECT_EQ(to_restore(versions, {}, Consistency::fenced)->dot, shorter.dot);
+  }
+}
+
 }  // namespace
 }  // namespace supervisorring::versions_test

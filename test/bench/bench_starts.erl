@@ -1,11 +1,11 @@
 %% The row `starts' of bench.erl: the calls that change or find a child, and a join.
 %%
-%% BEAM members with default settings take turns with the stand-in of the legacy library
+%% BEAM members with `sync: false' take turns with the stand-in of the legacy library
 %% (test/legacy), and with the release in EARLIER if that names a built checkout. There is one
 %% caller, whose ids belong to all members. CPU times are sums over all BEAMs and port programs.
 -module(bench_starts).
 
--export([rows/0]).
+-export([rows/0, ring/3]).
 
 -import(bench, [scaled/2]).
 
@@ -93,9 +93,10 @@ ring(Dir, Release, Size) ->
     _ = [bench_quorum:await_ready(Member, Dir, Release) || Member <- Members],
     Members.
 
-start({_, Node} = Member, Dir, #{app := App, program := Program}, Join) ->
+start({_, Node} = Member, Dir, #{app := App, program := Program} = Release, Join) ->
     Settings = [{join, Join}, {program, Program}, {log_level, warning},
-                {data_dir, filename:join(Dir, Node)}],
+                {data_dir, filename:join(Dir, Node)}
+                | maps:get(settings, Release, [{sync, false}])],
     ok = erpc:call(Node, bench_quorum_load, start_application, [App, Settings]),
     on(Member, supervise, [listed, Node]).
 

@@ -1,0 +1,50 @@
+%% The row `defaults' of bench.erl: what the default settings cost, on three BEAM members.
+%%
+%% If EARLIER names a built checkout, that release takes part. Its saves have the settings that
+%% release 0.9 needs to lose nothing, and its starts have its defaults.
+-module(bench_defaults).
+
+-export([rows/0]).
+
+-import(bench, [scaled/1, scaled/2]).
+
+-define(CALLERS, [1, 16, 256]).
+
+-spec rows() -> [{string(), fun((file:filename()) -> term())}].
+rows() -> [{"defaults", fun(Dir) -> saves(Dir), starts(Dir) end}].
+
+saves(Dir) ->
+    [{_, Own} | Earlier] = bench_quorum:releases(),
+    Unset = [{partitions, undefined}, {cluster_size, undefined}, {sync, undefined}],
+    Rings = [{"no settings", bench_quorum:ring(Dir, Own, Unset, 3)}
+             | [{Name, bench_quorum:ring(Dir, Release, [{sync, undefined}], 3)}
+                || {Name, Release} <- Earlier]],
+    Ids = bench_quorum:ids(scaled(1000), 100),
+    _ = [bench_quorum:on(First, each, [Ids, update]) || {_, [First | _]} <- Rings],
+
+    Rates = fun([First | _]) -> [bench_quorum:rate(First, Ids, N) || N <- ?CALLERS] end,
+    bench_quorum:compare("saving calls a second (target: 0.97 of 0.9)", labels(), Rings, Rates),
+    [bench_quorum:stop(Members) || {_, Members} <- Rings].
+
+starts(Dir) ->
+    [{_, Own} | Earlier] = bench_quorum:releases(),
+    Releases = [{"sync: false", Own} | [{Name, Release#{settings => []}}
+                                        || {Name, Release} <- [{"no settings", Own} | Earlier]]],
+    Rings = [{Name, bench_starts:ring(Dir, Release, 3)} || {Name, Release} <- Releases],
+
+    bench_quorum:compare("start_child a second (targets: no settings 0.8 of sync: false with 256 "
+                         "callers, and sync: false 0.95 of 0.9)", labels(), Rings,
+                         fun([First | _]) -> [start_rate(First, N) || N <- ?CALLERS] end),
+    [bench_quorum:stop(Members) || {_, Members} <- Rings].
+
+start_rate({_, Node}, Callers) ->
+    Each = max(scaled(10, 1), scaled(1000) div Callers),
+    Start = fun() -> bench_starts_load:repeat(start, Each, 1) end,
+    {Us, _} = erpc:call(Node, timer, tc, [fun() -> in_parallel(Callers, Start) end]),
+    Callers * Each * 1.0e6 / Us.
+
+in_parallel(Count, Fun) ->
+    Monitors = [spawn_monitor(Fun) || _ <- lists:seq(1, Count)],
+    [receive {'DOWN', Ref, _, _, Reason} -> normal = Reason end || {_, Ref} <- Monitors].
+
+labels() -> [io_lib:format("~b callers", [Count]) || Count <- ?CALLERS].

@@ -1,7 +1,7 @@
 %% What this VM is for, as far as Mix, a release or a test runner says.
 -module(supervisorring_environment).
 
--export([kind/0, is_release/0, is_mix/0, mix_env/0, test_run/0, own_test_run/0]).
+-export([kind/0, is_release/0, is_mix/0, test_run/0, own_test_run/0]).
 
 -define(ASK_MS, 5000).
 

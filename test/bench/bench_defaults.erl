@@ -39,12 +39,8 @@ starts(Dir) ->
 
 start_rate({_, Node}, Callers) ->
     Each = max(scaled(10, 1), scaled(1000) div Callers),
-    Start = fun() -> bench_starts_load:repeat(start, Each, 1) end,
-    {Us, _} = erpc:call(Node, timer, tc, [fun() -> in_parallel(Callers, Start) end]),
+    Start = fun(_Caller) -> bench_starts_load:repeat(start, Each, 1) end,
+    {Us, _} = erpc:call(Node, timer, tc, [bench_servers, in_parallel, [Callers, Start]]),
     Callers * Each * 1.0e6 / Us.
-
-in_parallel(Count, Fun) ->
-    Monitors = [spawn_monitor(Fun) || _ <- lists:seq(1, Count)],
-    [receive {'DOWN', Ref, _, _, Reason} -> normal = Reason end || {_, Ref} <- Monitors].
 
 labels() -> [io_lib:format("~b callers", [Count]) || Count <- ?CALLERS].

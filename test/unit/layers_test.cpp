@@ -89,16 +89,17 @@ TEST(Layers, IncludeOnlyWhatTheyMayUse) {
 
 TEST(Layers, OnlyTheProgramAndTheDatabaseDriversDoIo) {
   const Names drivers{"program/", "storage/sqlite/", "storage/libpq/", "otp/util/file_descriptor"};
-  const Names outside{"boost/asio", "boost/beast", "spdlog/", "CLI/",       "ei.h",      "sys/",
-                      "unistd.h",   "netinet/",    "fstream", "filesystem", "sqlite3.h", "libpq"};
+  const Names outside{"boost/",   "spdlog/", "CLI/",       "ei.h",      "sys/", "unistd.h",
+                      "netinet/", "fstream", "filesystem", "sqlite3.h", "libpq"};
+  const Names pure{"boost/algorithm/hex.hpp", "boost/locale/utf.hpp"};
   const Names threads{"thread", "mutex", "condition_variable", "future"};
   for (const auto& [file, headers] : includes()) {
     if (starts_with_any(file, drivers)) continue;
     // Terms go between the threads of the workers, so what terms share is locked too.
     const bool has_threads = starts_with_any(file, {"worker/", "otp/term/node_pool"});
     for (const std::string& header : headers)
-      EXPECT_FALSE(starts_with_any(header, outside) || starts_with_any(header, drivers) ||
-                   (threads.contains(header) && !has_threads))
+      EXPECT_FALSE((starts_with_any(header, outside) && !pure.contains(header)) ||
+                   starts_with_any(header, drivers) || (threads.contains(header) && !has_threads))
           << file << " includes " << header;
   }
 }

@@ -127,7 +127,8 @@ bool PolicyAgreement::refresh(ProcessContext& context) {
 
   if (std::exchange(of_gossip_, policy) != policy)
     settings_.nano_ring->partitions_are(context, policy);
-  return std::exchange(wish_, wish()) != wish() || has_changed;
+  const auto last_wish = std::exchange(wish_, wish());
+  return has_changed || wish_ != last_wish;
 }
 
 void PolicyAgreement::change_to(ProcessContext& context, PartitionPolicy policy,

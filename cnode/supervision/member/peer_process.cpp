@@ -1,7 +1,6 @@
 #include "supervision/member/peer_process.h"
 
 #include <algorithm>
-#include "cluster/member/release.h"
 
 #include "cluster/member/nano_ring.h"
 #include "cluster/member/requests.h"

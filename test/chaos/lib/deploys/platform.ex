@@ -66,16 +66,17 @@ defmodule Chaos.Deploys.Platform do
 
   @doc "Starts the pods at once, and waits until they are ready."
   @spec start([Pod.t()], map()) :: [Pod.t()]
-  def start(pods, plan),
-    do: pods |> Enum.sort_by(& &1.kind) |> Enum.map(&Pod.start(&1, plan)) |> await_ready(plan)
+  def start(pods, plan), do: pods |> launch(plan) |> await_ready(plan)
 
   @doc "The same for the first pods, whose operator founds the cluster."
   @spec found([Pod.t()], map()) :: [Pod.t()]
   def found(pods, plan) do
-    started = pods |> Enum.sort_by(& &1.kind) |> Enum.map(&Pod.start(&1, plan))
+    started = launch(pods, plan)
     Await.founding(plan, for(%{kind: :beam, node: node} <- started, do: node))
     await_ready(started, plan)
   end
+
+  defp launch(pods, plan), do: pods |> Enum.sort_by(& &1.kind) |> Enum.map(&Pod.start(&1, plan))
 
   @doc "Each BEAM node gets traffic from the moment at which it is ready."
   @spec await_ready([Pod.t()], map()) :: [Pod.t()]

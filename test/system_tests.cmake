@@ -138,6 +138,8 @@ endfunction()
 sr_chaos_test(chaos_checker unit LONG)
 sr_chaos_test(chaos_first_seeds chaos LONG WITH SEED=428)
 sr_chaos_test(chaos_c_nodes chaos WITH SEED=1 SEEDS=2 POLICY=quorum EVENTS=kill_c_nodes)
+sr_chaos_test(chaos_alone chaos LONG WITH SEED=9103 SEEDS=2 POLICY=quorum MEMBERS=1)
+sr_chaos_test(chaos_pair chaos LONG WITH SEED=9103 SEEDS=2 POLICY=quorum MEMBERS=2)
 sr_chaos_test(chaos_next_seeds chaos EXTRA WITH SEED=429 SEEDS=4)
 sr_chaos_test(chaos_most_faults chaos EXTRA WITH SEED=433 SEEDS=9)
 sr_chaos_test(chaos_bank chaos LONG WITH SEED=2964 POLICY=quorum BANK=1)
@@ -170,6 +172,10 @@ sr_chaos_test(deploys_with_more_faults chaos EXTRA WITH SEED=1825)
 sr_chaos_test(upgrade upgrade LONG NEEDS last_release WITH STORE=embedded)
 sr_system_test(deploys EXTRA LOCK checkout
   COMMAND SEED=1 REPLACEMENTS=14 STATES=2000 test/chaos/run.sh deploys)
+foreach(size 1 2 5)
+  sr_system_test(deploys_of_${size} EXTRA LOCK checkout COMMAND
+    MEMBERS=${size} STORE=embedded SEED=1 REPLACEMENTS=16 STATES=2000 test/chaos/run.sh deploys)
+endforeach()
 
 # ---- releases, packages and dependent projects -------------------------------------------------
 

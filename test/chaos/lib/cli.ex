@@ -62,13 +62,13 @@ defmodule Chaos.CLI do
       release: Path.join(option("CHAOS_OUT"), "shop-#{:erlang.phash2(checkout)}"),
       seed: number("SEED", :rand.uniform(1_000_000)),
       store: hd(choose("STORE", [:embedded, :postgres])),
-      kinds: choose("EVENTS", Platform.kinds()),
+      kinds: choose("EVENTS", Platform.kinds(number("MEMBERS", 3))),
       replacements: number("REPLACEMENTS", 365),
       states: number("STATES", 100_000),
-      size: number("MEMBERS", 3, 3)
+      size: number("MEMBERS", 3)
     }
 
-    title = "deploys seed #{plan.seed} (#{plan.store}, #{plan.states} servers)"
+    title = "deploys seed #{plan.seed} (#{plan.store}, #{plan.size} nodes, #{plan.states} servers)"
     IO.puts("Running #{title} through #{plan.replacements} replacements.")
     Release.build(checkout, plan.release)
     finish([run(Map.put(plan, :title, title), 600 + 60 * plan.replacements, IO.stream())])
@@ -183,6 +183,7 @@ defmodule Chaos.CLI do
       sync: option("SYNC") && hd(choose("SYNC", [:default, true, false])),
       store: store,
       states: option("STATES") && number("STATES", nil, 0),
+      members: option("MEMBERS") && hd(choose("MEMBERS", 1..5)),
       policies: choose("POLICY", if(general?, do: [:quorum, :keep_all], else: [:quorum])),
       events:
         choose(

@@ -29,6 +29,13 @@ defmodule Chaos.ScheduleTest do
     assert length(drawn) == 2 * length(Schedule.events(:embedded) -- [:stop_all, :replace])
   end
 
+  test "most seeds have no settings, and those include rings of one, two, three and five" do
+    plans = for seed <- 1001..1200, do: Schedule.plan(seed, @choices)
+    plain = Enum.filter(plans, &(&1.policy == :quorum and &1.sync and &1.connected))
+    assert length(plain) > 100
+    assert [1, 2, 3, 5] -- Enum.map(plain, &length(&1.members)) == []
+  end
+
   test "seed 105 keeps its drain during an outage of the database" do
     plan = Schedule.plan(105, %{@choices | store: :postgres, events: Schedule.events(:postgres)})
     assert Enum.map(plan.rounds, &Round.types/1) == [[:kill_database, :drain], [:drain]]

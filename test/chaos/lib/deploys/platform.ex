@@ -12,8 +12,10 @@ defmodule Chaos.Deploys.Platform do
   # This is longer than the default leave timeout.
   @grace_period_ms 45_000
 
-  @spec kinds() :: [atom()]
-  def kinds, do: @graceful ++ [:spot, :reschedule, :comeback]
+  @doc "Returns the deploys for a ring of that size. One or two nodes cannot lose a volume."
+  @spec kinds(pos_integer()) :: [atom()]
+  def kinds(size) when size < 3, do: @graceful ++ [:reschedule]
+  def kinds(_size), do: @graceful ++ [:spot, :reschedule, :comeback]
 
   @spec graceful?(atom()) :: boolean()
   def graceful?(kind), do: kind in @graceful

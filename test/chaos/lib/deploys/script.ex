@@ -16,7 +16,7 @@ defmodule Chaos.Deploys.Script do
     {:ok, _} = Application.ensure_all_started(:inets)
     {_, 0} = System.cmd("epmd", ["-daemon"])
     Traffic.create()
-    kinds = [:cpp | List.duplicate(:beam, plan.size - 1)]
+    kinds = if plan.size == 1, do: [:beam], else: [:cpp | List.duplicate(:beam, plan.size - 1)]
     pods = Platform.found(Enum.map(kinds, &Pod.new/1), plan)
     fill(plan, hd(pods))
 

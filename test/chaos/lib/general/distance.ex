@@ -19,7 +19,7 @@ defmodule Chaos.Distance do
   def add(plan, wanted?) do
     class = Map.get(plan, :class, :general)
     far? = if wanted? == nil, do: drawn?(class, plan.seed), else: wanted?
-    Map.put(plan, :far, if(far?, do: draw(class, plan), else: []))
+    Map.put(plan, :far, if(far? and length(plan.members) > 1, do: draw(class, plan), else: []))
   end
 
   @spec start(map(), [atom()]) :: :ok
@@ -45,6 +45,8 @@ defmodule Chaos.Distance do
   # A run whose packets bypassed the delay would pass, and show nothing.
   defp confirm(plan, {member, round_trip_ms}) do
     asker = Enum.find(plan.members -- [member], &Member.beam?/1)
+    # The delay is the same in both directions, so the only BEAM of a pair asks the other member.
+    {asker, member} = if asker, do: {asker, member}, else: {member, hd(plan.members -- [member])}
     ask_epmd = [:net_adm, :names, [to_charlist(Member.address(member))]]
     {us, {:ok, _names}} = Cluster.call(asker, :timer, :tc, ask_epmd, 15_000)
 

@@ -11,6 +11,10 @@ defmodule Chaos.Schedule do
   @outages [:kill_database, :restart_pooler, :promote]
   @mixes [~w(a b x y)a, ~w(a b x y z)a, ~w(a b c x y)a, ~w(a b c x y z)a]
   @budget_seconds 9
+  # A ring of one or two cannot lose a disk, and has nowhere to drain to.
+  @small_rings %{1 => [[:a]], 2 => [[:a, :b], [:a, :x]]}
+  @small_faults [:stop, :kill, :kill_port, :crash, :pause, :kill_all, :stop_all]
+  @small_rounds 3
   @large_store 200_000
   @small_store 2000
 
@@ -32,28 +36,39 @@ defmodule Chaos.Schedule do
         @silences ++ @failures ++ @storage ++ [:damage, :kill_c_nodes | Round.deploys()]
 
   @doc """
-  `choices` holds the store, the number of archived states or nil, and the policies, events, kinds
-  and operations to draw from.
+  `choices` holds the store, the numbers of archived states and of members or nil, and the policies,
+  events, kinds and operations to draw from.
   """
   def plan(seed, choices) do
     :rand.seed(:exsss, seed)
-    policy = Enum.at(choices.policies, rem(seed, length(choices.policies)))
+    policy = policy(seed, choices.policies)
+    defaults? = policy == :quorum and seed not in @pinned_seeds and not chance?(seed, :settings, 4)
+    size = choices[:members] || drawn_size(seed, defaults?, choices)
 
     members =
-      Enum.random([[:a, :b, :x], [:a, :b, :x, :y], [:a, :b, :c, :x, :y], [:a, :b, :c, :x, :y]])
+      [[:a, :b, :x], [:a, :b, :x, :y], [:a, :b, :c, :x, :y], [:a, :b, :c, :x, :y]]
+      |> then(&(@small_rings[size] || Enum.filter(&1, fn ring -> size in [nil, length(ring)] end)))
+      |> Enum.random()
 
     # The rounds are drawn first, so that a seed keeps them when the kinds are restricted.
-    sync = rem(div(seed, 2), 3) in if(seed in @pinned_seeds, do: [0], else: [0, 2])
+    sync = defaults? or rem(div(seed, 2), 3) == 0
     empty = %Round{policy: policy, store: choices.store, sync: sync, members: members}
     pinned? = seed in @pinned_seeds and choices.events == events(choices.store)
     events = if pinned?, do: pinned_events(seed, choices.events), else: choices.events
-    deploys? = deploys?(seed, policy, events, choices)
+    small? = is_map_key(@small_rings, size)
+    deploys? = not small? and deploys?(seed, policy, events, choices)
 
-    mixed? = not deploys? and kills_c_nodes?(seed, events, choices)
+    mixed? = size == nil and not deploys? and kills_c_nodes?(seed, events, choices)
     faults = events -- [:kill_c_nodes | Round.deploys()]
 
     rounds =
       cond do
+        small? ->
+          small_rounds(empty, faults)
+
+        deploys? and size != nil ->
+          DeploySchedule.rounds(empty, events)
+
         deploys? ->
           DeploySchedule.rounds(%{empty | members: Enum.random([[:a, :b, :x], members])}, events)
 
@@ -64,7 +79,7 @@ defmodule Chaos.Schedule do
           fault_rounds(empty, faults)
       end
 
-    if rounds == [], do: raise("fail_init and fail_migrate need join, drain or stop in EVENTS")
+    if rounds == [], do: raise("none of the EVENTS can begin a round on these members")
 
     copies? =
       choices.store == :embedded and
@@ -76,6 +91,7 @@ defmodule Chaos.Schedule do
 
     children =
       for kind <- choices.kinds,
+          Enum.any?(hd(rounds).members, &Child.runs_on?(Child.kind(kind), &1)),
           number <- 1..if(Child.kind(kind).on_demand, do: 2 * per_kind, else: per_kind),
           do: child(kind, "#{seed}_#{number}")
 
@@ -87,7 +103,7 @@ defmodule Chaos.Schedule do
       rounds: rounds,
       store: choices.store,
       sync: sync,
-      connected: policy == :quorum and seed not in @pinned_seeds and chance?(seed, :connected, 2),
+      connected: defaults?,
       c_nodes_first: mixed?,
       bad_children: rem(div(seed, 2), 2) == 1,
       otp_defaults: rem(div(seed, 4), 2) == 1,
@@ -95,6 +111,21 @@ defmodule Chaos.Schedule do
       children: children,
       operations: choices.operations
     }
+  end
+
+  defp policy(_seed, [policy]), do: policy
+  defp policy(seed, policies) when seed in @pinned_seeds, do: Enum.at(policies, rem(seed, 2))
+  defp policy(seed, _policies), do: if(rem(seed, 4) == 3, do: :keep_all, else: :quorum)
+
+  defp drawn_size(seed, defaults?, choices) do
+    if defaults? and choices.events == events(:embedded) and chance?(seed, :small, 4),
+      do: 1 + :erlang.phash2({:size, seed}, 2)
+  end
+
+  defp small_rounds(empty, events) do
+    links = if length(empty.members) == 2, do: @cuts, else: []
+    types = Enum.filter(events, &(&1 in (links ++ @small_faults)))
+    for _ <- 1..@small_rounds, types != [], do: empty |> add(Enum.random(types), 0) |> hold()
   end
 
   defp pinned_events(seed, events) do

@@ -42,7 +42,10 @@ defmodule Chaos.General.Script do
   defp everyone(plan), do: Enum.uniq(plan.members ++ Enum.flat_map(plan.rounds, &Round.newcomers/1))
 
   defp boot(%{members: [first | _] = members} = plan) do
-    {founders, others} = Enum.split(members, if(plan.connected, do: 2, else: 1))
+    founders =
+      members |> Enum.take(if plan.connected, do: 2, else: 1) |> Enum.filter(&Member.beam?/1)
+
+    others = members -- founders
     for member <- founders, do: Setup.start(plan, member, plan.initial_build, [])
     Await.founding(plan, founders)
     load(founders, false)

@@ -164,7 +164,7 @@
                     lease_ms := non_neg_integer(), relays := relays(), connected := [node()],
                     kept := [{supervisorring_recovery:key(), term()}], join := [node()],
                     supervisors := [supervisor()], data_dir := binary(),
-                    beam := #{elixir := boolean(), os_pid := pos_integer()}}.
+                    beam := #{elixir := boolean(), os_pid := pos_integer(), booting := boolean()}}.
 -type relays() :: #{nano_ring | super_sup | peer => pid()}.
 %% The flags and specs are those that the module's init/1 returned.
 -type supervisor() :: #{name := sup(), module := module(), args := term(),

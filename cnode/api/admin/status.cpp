@@ -242,6 +242,7 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
        {atom("left"), Term::list(std::move(left))},
        {atom("members"), Term::list(state.ring.nodes())},
        {atom("settled"), Term::boolean(state.ring.settled())},
+       {atom("booting"), Term::boolean(state.settings.host->vm_resources().is_booting)},
        {atom("leaving"), Term::boolean(state.ring.leaving())},
        {atom("drained"), Term::list(std::move(drained))},
        {atom("cordoned"), Term::list(std::move(cordoned))},

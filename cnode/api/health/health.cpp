@@ -209,6 +209,8 @@ void HealthAssessment::check_admission() {
   else if (!why.empty()) not_serving("no_call_is_served", "serves no calls", why);
   else if (awaits_vote)
     routine("joining", "waits for the voters", "the voters have not admitted the node yet");
+  else if (status_["booting"].is() && status_["supervisors"].items().empty())
+    routine("joining", "is booting", "the release has not started its supervisors yet");
   if (is_settled && !cannot_run.empty())
     degraded("cannot_run", node_ + " cannot run every supervisor", cannot_run);
 }

@@ -25,6 +25,7 @@ inline ResourceUsage fuller_of(ResourceUsage a, ResourceUsage b) {
 // The BEAM beside a port program reports this.
 struct VmResources {
   ResourceUsage processes, atoms, ports;
+  bool is_booting = false;  // It is a release that has not started all its applications.
 };
 
 struct SystemResources {

@@ -83,6 +83,7 @@ Result<bool> parse_ring(const Term& map, PortAttach& out) {
     return expected("beam with elixir true or false", beam);
   out.os_pid = static_cast<int>(value_of(beam, "os_pid").as_int64().value_or(0));
   out.elixir = elixir.is_atom("true");
+  out.is_booting = value_of(beam, "booting").is_atom("true");
   return true;
 }
 

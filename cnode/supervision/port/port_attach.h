@@ -57,8 +57,9 @@ struct PortAttach {
   BeamEnvironment environment = BeamEnvironment::unknown;
   bool lacks_data_dir = false;  // These two are as in cluster/member/founder.h.
   std::string held_directory;
-  int os_pid = 0;      // of the BEAM
-  bool elixir = true;  // has 'Elixir.Supervisor', which legacy members call
+  int os_pid = 0;           // of the BEAM
+  bool elixir = true;       // has 'Elixir.Supervisor', which legacy members call
+  bool is_booting = false;  // as in VmResources. A probe may come before the first report of that.
 };
 
 Result<PortAttach> parse_port_attach(const Term& input);

@@ -287,8 +287,9 @@ void PortSupervision::handle_input(ProcessContext& context, const Term& input) {
   if (input.is_tagged("supervisor_gone", 3)) return handle_gone(context, input);
   if (input.is_tagged("leave", 3)) return handle_leave(context, input);
   if (input.is_tagged("handoff_done", 4)) return handle_handoff_done(context, input);
-  if (input.is_tagged("resources", 4)) {
-    beam_.resources = {read_usage(input[1]), read_usage(input[2]), read_usage(input[3])};
+  if (input.is_tagged("resources", 5)) {
+    beam_.resources = {read_usage(input[1]), read_usage(input[2]), read_usage(input[3]),
+                       input[4].is_atom("true")};
     return;
   }
   context.log(LogLevel::error, "the port: expected an input, got " + to_text(input, 300));

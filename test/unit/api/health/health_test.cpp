@@ -80,6 +80,12 @@ TEST(HealthVerdict, WhatNeedsNoOperatorIsOk) {
   expect_verdict(HealthLevel::ok, "", pool_with("overdue_messages => 1, stalled_messages => 0"));
 }
 
+// A platform would stop the old node before this one has even joined the ring.
+TEST(HealthVerdict, AReleaseIsNotReadyWhileItBootsWithoutASupervisor) {
+  expect_verdict(HealthLevel::not_serving, "joining", "booting => true");
+  expect_verdict(HealthLevel::ok, "", "booting => true, " + pool_with(""));
+}
+
 TEST(HealthVerdict, ADegradedNodeStaysReady) {
   const HealthLevel level = HealthLevel::degraded;
   expect_verdict(level, "member_down", "up => [a@h]");

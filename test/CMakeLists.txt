@@ -68,6 +68,8 @@ add_test(NAME ringsim_lasting COMMAND ringsim --class lasting --seed 1 --seeds 2
 add_test(NAME ringsim_lasting_50380 COMMAND ringsim --class lasting --seed 50380)
 # A member with a failing disk got a vote while a voter was away, so no view could be written.
 add_test(NAME ringsim_lasting_61355 COMMAND ringsim --class lasting --seed 61355)
+# A member that had replaced its damaged file reported a loss.
+add_test(NAME ringsim_lasting_156 COMMAND ringsim --class lasting --seed 156 --nodes 3)
 # A server without a state kept the messages of a record that came from a late member.
 add_test(NAME ringsim_late_record COMMAND ringsim --class durable --seed 810225)
 add_test(NAME ringsim_bank_without_receipts COMMAND ringsim --class bank-without-receipts --seed 4)

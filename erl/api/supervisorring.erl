@@ -21,7 +21,7 @@
 %% Asked of members by clients and C++ nodes.
 -export([locate/2, place/2, definition/1, store/1, stored_page/2, may_repeat/2]).
 -export([cluster/1, keep_child/3, forget_child/2, states_page/2, carry_out_removal/2]).
--export([find_id/2, ask_encoded/2, call_outcomes/2, is_serving/0, owners/1]).
+-export([find_id/2, ask_encoded/2, call_outcomes/2, is_serving/0, owners/1, stay_in_cluster/1]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
               explained/0, plan/0, option/0]).
@@ -636,6 +636,10 @@ store(Request) -> ask_own_member(store, Request).
 %% @private For `ringnode bootstrap', `displaced' and `remove' (cnode/api/admin/cluster_requests.h).
 -spec cluster(Request :: bootstrap | tuple()) -> ok | already_founded | boolean() | tuple().
 cluster(Request) -> ask_own_member(cluster, Request).
+
+%% @private For a client (supervisorring_affinity).
+-spec stay_in_cluster(Token :: term()) -> {ok, Token :: term()} | other_cluster | {error, term()}.
+stay_in_cluster(Token) -> ask_own_member(stay_in_cluster, Token).
 
 ask_own_member(Function, Request) ->
     supervisorring_member:is_here() orelse exit({no_member, {?MODULE, Function, []}}),

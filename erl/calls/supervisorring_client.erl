@@ -11,6 +11,7 @@
 %%
 %% A member that answers may be fenced, or lack its store. So a request about a supervisor also asks
 %% whether it serves, at most once a second. One that does not is used only if no other answers.
+%% A member of another cluster than the one that this node has used is never taken.
 %%
 %% What the member raises is raised here, as if the call had been local. Otherwise the
 %% call exits with {Reason, {supervisorring, Function, Args}}, where Reason is
@@ -148,10 +149,8 @@ try_members([Member | Rest], Kind, Function, Args, Tried) ->
 
 call(Member, Kind, Function, Args, Others) ->
     GiveUp = case {Kind, Others} of {{ask, _}, [_ | _]} -> [suspect, down]; _ -> [] end,
-    Call = case Others =/= [] andalso needs_check(Member, Function, Args) of
-               true -> fun() -> call_if_serving(Member, Kind, Function, Args) end;
-               false -> fun() -> erpc:call(Member, supervisorring, Function, Args) end
-           end,
+    MustServe = Others =/= [] andalso needs_check(Member, Function, Args),
+    Call = fun() -> call_checked(Member, MustServe, Kind, Function, Args) end,
     Left = left(Kind),
     case supervisorring_step:connect(Member, Left, GiveUp) of
         ignored -> {next, this_node_is_not_alive};
@@ -167,18 +166,18 @@ needs_check(Member, Function, [Sup | _]) when is_atom(Sup), Function =/= explain
 needs_check(_Member, _Function, _Args) ->
     false.
 
-%% Only the question of a configured client travels together with the check. Members that stop
+%% Only the question of a configured client travels together with the checks. Members that stop
 %% pass questions on to each other, and each step would double them.
-call_if_serving(Member, {Kind, _}, Function, Args) ->
-    case Kind =:= ask andalso not supervisorring_member:is_here() andalso
-             supervisorring_settings:get(members) =/= [] of
-        true ->
-            Request = erpc:send_request(Member, supervisorring, Function, Args),
-            check_serving(Member),
-            erpc:receive_response(Request);
-        false ->
-            check_serving(Member),
-            erpc:call(Member, supervisorring, Function, Args)
+call_checked(Member, MustServe, {Kind, _}, Function, Args) ->
+    Cluster = supervisorring_affinity:ask(Member),
+    Send = fun() -> erpc:send_request(Member, supervisorring, Function, Args) end,
+    Early = [Send() || Kind =:= ask, not supervisorring_member:is_here(),
+                       supervisorring_settings:get(members) =/= []],
+    _ = [check_serving(Member) || MustServe],
+    supervisorring_affinity:check(Cluster),
+    case Early of
+        [Request] -> erpc:receive_response(Request);
+        [] -> erpc:call(Member, supervisorring, Function, Args)
     end.
 
 %% The request itself shows any other trouble.
@@ -200,6 +199,7 @@ call_connected(Member, {Kind, _} = Time, Function, Call, GiveUp) ->
         {error, _} -> mark_late(Member), unanswered(Kind, timeout)
     catch
         throw:{?MODULE, not_serving} -> mark_late(Member), {next, not_serving};
+        throw:{supervisorring_affinity, Why} -> mark_late(Member), {next, Why};
         error:{erpc, Why} -> unanswered(Kind, Why);
         exit:{exception, noproc} -> {next, noproc};
         exit:{exception, {noproc, _}} -> {next, noproc};

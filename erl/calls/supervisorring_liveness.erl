@@ -32,14 +32,15 @@ sweep() ->
     true = ets:delete_all_objects(?REPLIES),
     ok.
 
-%% The key {serves, Node} is for the reply that the member serves calls.
--spec replied(node() | {serves, node()}) -> ok.
+%% The key {serves, Node} is for the reply that the member serves calls, and {cluster, Node}
+%% for the one that it is in this node's cluster.
+-spec replied(node() | {serves | cluster, node()}) -> ok.
 replied(Node) ->
     try ets:insert(?REPLIES, {Node, now_ms()}) of true -> ok
     catch error:badarg -> ok
     end.
 
--spec ms_since_reply(node() | {serves, node()}) -> integer() | infinity.
+-spec ms_since_reply(node() | {serves | cluster, node()}) -> integer() | infinity.
 ms_since_reply(Node) ->
     try now_ms() - ets:lookup_element(?REPLIES, Node, 2)
     catch error:badarg -> infinity

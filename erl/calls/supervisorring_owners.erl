@@ -84,7 +84,11 @@ renew(Sup, Timeout) ->
 ask(none, _Sup, _Timeout) ->
     undecided;
 ask({ok, Member}, Sup, Timeout) ->
-    Ask = fun() -> erpc:call(Member, supervisorring, owners, [Sup]) end,
+    Ask = fun() ->
+        Request = erpc:send_request(Member, supervisorring, owners, [Sup]),
+        supervisorring_affinity:check(supervisorring_affinity:ask(Member)),
+        erpc:receive_response(Request)
+    end,
     try supervisorring_step:run(Member, Ask, Timeout, []) of
         {ok, Answer} -> Answer;
         {error, _} -> undecided

@@ -270,6 +270,7 @@ init([]) ->
     supervisorring_acks:new(),
     supervisorring_cast_queue:new(),
     supervisorring_owners:new(),
+    supervisorring_affinity:new(),
     supervisorring_greetings:new(),
     _ = net_kernel:monitor_nodes(true, [{node_type, all}]),
     erlang:send_after(?SWEEP_MS, self(), sweep),

@@ -105,7 +105,7 @@ const Mutant kMutants[] = {
     {Mutation::transitive_links, "lasting: links are transitive", "service", 2, kLasting},
     {Mutation::endless_delta, "lasting: a delta never ends", "catch-up", 4, kBusy},
     {Mutation::mutual_reliance, "lasting: copies rely on each other", "copies", 22, kLasting},
-    {Mutation::any_source, "lasting: an old copy replaces a file", "logs", 9, kLasting},
+    {Mutation::any_source, "lasting: an old copy replaces a file", "copies", 9, kLasting},
     {Mutation::same_cluster, "disasters: force draws no new id", "serves", 1, kDisasters},
     {Mutation::merge_superseded, "disasters: old disks are merged", "serves", 1, kDisasters},
     {Mutation::merge_unrelated, "disasters: a restored one merges", "serves", 5, kDisasters},

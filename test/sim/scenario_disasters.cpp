@@ -84,6 +84,8 @@ void Scenario::recover_without_volumes() {
     names_.push_back(name);
   }
   for (const std::string& name : lost) start(name, Files::lost);
+  pass(seconds(10));
+  force_out(names_.front(), lost);
   change_and_delete();
   stop_gracefully(names_, false);
   if (result_.failure) return;
@@ -96,6 +98,9 @@ void Scenario::recover_without_volumes() {
   }
   let_serve(old);
   for (const std::string& name : names_) start(name, Files::kept);
+  // The disks on which the recovered ring has had these votes are gone too.
+  pass(seconds(15));
+  if (!why_not_ready(statuses().at(names_.front())).empty()) force_out(names_.front(), old);
   expect_to_join(old);
 }
 
@@ -163,9 +168,6 @@ void Scenario::force_obsolete_disk() {
   const Group old = start_apart({obsolete});
   force_out(old.front(), others);
   let_serve(old);
-  // Its removals would spread by gossip, so the operator takes them back.
-  for (const std::string& name : others) cluster_.add_to_ring(name, old.front());
-  pass(seconds(1));
   meet(old);
 }
 
@@ -262,7 +264,7 @@ void Scenario::meet(const Group& old) {
 void Scenario::add_member_beside(const Group& other) {
   if (result_.failure) return;
   const std::string name = new_name();
-  start_among(name, {random_.one_of(random_.percent(50) ? other : names_)});
+  start_among(name, {random_.one_of(other), random_.one_of(names_)});
   for (int second = 0; second < kSecondsOfMeeting; ++second) {
     change_state(disaster_id(0));
     pass(seconds(1));

@@ -132,6 +132,8 @@ class SimCluster {
   }
   // Each write that the member begins from now on takes so much longer.
   void slow_disk(const std::string& name, Duration by) { disk_delays_[name] = by; }
+  // Gives up the former disks of these members by force, as the status of `by` advises.
+  void accept_loss(const std::string& by, const std::vector<std::string>& names);
   void set_disk_fault(const std::string& name, DiskFault);
   // While it is set, the init of every counter fails on the member.
   void fail_starts(const std::string& name, bool fail) {

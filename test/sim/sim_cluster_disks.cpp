@@ -28,11 +28,14 @@ void SimCluster::read_files(const std::string& name, CompositionConfig& config) 
   if (config.views) read(kLineageFileName, read_lineage_file, config.views->lineage);
   if (config.views && config.views->is_superseded()) {
     lose_list(name);
+    files["superseded"];
     files.erase(kMarksFileName);
     files.erase(kBehindFileName);
     config.views = config.views->emptied();
     files[kViewFileName] = write_view_file(*config.views);
   }
+  if (files.contains("superseded"))
+    config.system_resources = [] { return SystemResources{.superseded = {"superseded"}}; };
   if (options_.has_files) directories_.try_emplace(name, DirectoryId{++last_directory_});
   config.directory = directories_[name];
   config.has_files = options_.has_files;
@@ -133,6 +136,11 @@ void SimCluster::copy_directory(const std::string& from, const std::string& to, 
   directories_[to] = volume == Volume::moved ? directories_[from] : DirectoryId{++last_directory_};
   static_cast<SimDisk*>(disk_of({to, StoredMap::children}))->copy_from(disk(from));
   copy_checkpoints(from, to);
+}
+
+void SimCluster::accept_loss(const std::string& by, const std::vector<std::string>& names) {
+  for (const std::string& name : names) rpc(by, "store", {tuple(atom("remove"), atom(name))});
+  advance(std::chrono::seconds(5));
 }
 
 void SimCluster::copy_checkpoints(const std::string& from, const std::string& to) {

@@ -29,6 +29,33 @@ void answer_displaced(ProcessContext& context, ViewDriver& views, ForeignStates&
                    });
 }
 
+// A client follows to the cluster that its own would join or give way to.
+bool may_follow(const Term& token, const ClusterClaim& own) {
+  if (!token.is_tuple(5)) return true;
+  const ClusterClaim used = read_cluster_claim(token[0]);
+  if (used.cluster == own.cluster || used.is_empty ||
+      (!used.lineage.exists() && !own.lineage.exists()))
+    return true;
+
+  // The token cannot show that its cluster has served through a later force.
+  SignsOfLife signs{read_voters(token[1]), read_nodes(token[2])};
+  if (token[3].is_int64() && token[4].to_int64() > birth_of(own.cluster).count())
+    signs.serves_since = std::chrono::milliseconds(token[3].to_int64());
+  return own.lineage.supersedes(used.cluster, used.lineage, signs);
+}
+
+Term stay_in_cluster(const Term& token, ViewDriver& views, std::chrono::microseconds wall) {
+  const ClusterClaim own = views.claim();
+  if (own.cluster == ClusterId::none) return tuple(atom("ok"), token);
+  if (!may_follow(token, own)) return atom("other_cluster");
+
+  const SignsOfLife signs = views.signs_of_life();
+  return tuple(atom("ok"),
+               tuple(to_term(own), to_term(signs.voters), to_term(signs.removed),
+                     signs.serves_since ? integer(signs.serves_since->count()) : atom("none"),
+                     integer(wall / std::chrono::milliseconds(1))));
+}
+
 }  // namespace
 
 void define_cluster_requests(Node& node, ViewDriver& views, PolicyAgreement& policy,
@@ -50,6 +77,13 @@ void define_cluster_requests(Node& node, ViewDriver& views, PolicyAgreement& pol
     } catch (const BadTerm&) { done(RpcError{atom("error"), atom("badarg")}); }
   };
   node.define_function("supervisorring", "cluster", 1, answer, Callers::operators);
+  node.define_function(
+      "supervisorring", "stay_in_cluster", 1,
+      [&views](ProcessContext& context, const std::vector<Term>& arguments, const RpcDone& done) {
+        try {
+          done(stay_in_cluster(arguments[0], views, context.time().wall));
+        } catch (const BadTerm&) { done(RpcError{atom("error"), atom("badarg")}); }
+      });
 }
 
 }  // namespace supervisorring

@@ -4,6 +4,9 @@
 //   {has_departed, Node}                        whether that name has just been forgotten
 //   {displaced, list | swap | drop, all | {Sup, Id}, Cursor}      see
 //   storage/checkpoints/foreign_states.h
+//
+// A client stays with the cluster that it has used, by supervisorring:stay_in_cluster(Token). The
+// token is `none`, or what it has got last. The answer is {ok, Token} or `other_cluster`.
 #pragma once
 
 #include "otp/node/node.h"

@@ -66,7 +66,12 @@ std::optional<RemoteSupervisors::Host> RemoteSupervisors::host(ProcessContext& c
                                                                const Term& supervisor) {
   Known& known = known_[supervisor];
   std::erase_if(known.hosts, [&](const Host& each) { return !context.is_connected(each.node); });
-  if (!known.hosts.empty()) return known.hosts.front();
+  while (!known.hosts.empty()) {
+    const Host& first = known.hosts.front();
+    const auto is_same = affinity_ != nullptr ? affinity_->admits(context, first.node) : true;
+    if (is_same != false) return is_same ? std::optional(first) : std::nullopt;
+    known.hosts.erase(known.hosts.begin());
+  }
   if (context.time().now < known.next_search) return std::nullopt;
   known.next_search = context.time().now + kBetweenSearches;
   std::vector<Term> nodes = candidates_();

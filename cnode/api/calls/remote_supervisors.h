@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/calls/cluster_affinity.h"
 #include "api/calls/owner_guesses.h"
 #include "otp/node/process.h"
 
@@ -34,9 +35,10 @@ class RemoteSupervisors {
     std::optional<Instant> confirmed_at = {};  // No node ran it at that time.
   };
 
-  // `candidates` returns the nodes that may run supervisors.
-  explicit RemoteSupervisors(std::function<std::vector<Term>()> candidates)
-      : candidates_(std::move(candidates)) {}
+  // `candidates` returns the nodes that may run supervisors. Only a client has an `affinity`.
+  explicit RemoteSupervisors(std::function<std::vector<Term>()> candidates,
+                             ClusterAffinity* affinity = nullptr)
+      : candidates_(std::move(candidates)), affinity_(affinity) {}
 
   // Returns a connected member that runs the supervisor, or else begins to search for one.
   std::optional<Host> host(ProcessContext&, const Term& supervisor);
@@ -66,6 +68,7 @@ class RemoteSupervisors {
   };
 
   const std::function<std::vector<Term>()> candidates_;
+  ClusterAffinity* const affinity_;
   std::unordered_map<Term, Known> known_;
   OwnerGuesses owners_;
   std::unordered_map<Term, Instant> replied_at_;  // by node

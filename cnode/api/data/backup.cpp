@@ -320,9 +320,7 @@ void read_state(ProcessContext& context, const BackupParts& parts, const Term& r
 
 Term remove_by_force(ProcessContext& context, const BackupParts& parts, const Term& node) {
   if (!is_member_name(node)) return not_done("expected a node, got " + to_text(node, 100));
-  if (parts.ring.is_up(node)) return not_done(to_text(node) + " is up");
-  if (const auto error = parts.views.remove_voter(context, node)) return not_done(error->text);
-  parts.settings.nano_ring->remove_by_force(context, node);
+  if (const auto error = parts.views.remove_by_force(context, node)) return not_done(error->text);
   return atom("ok");
 }
 

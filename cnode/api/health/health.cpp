@@ -281,6 +281,14 @@ void HealthAssessment::check_data() {
   }
   if (const std::string loss = status_["lost_writes"].text(); !loss.empty())
     degraded("lost_writes", "Acknowledged writes may be lost", loss);
+  if (const std::string folder = status_["superseded"].text(); !folder.empty()) {
+    degraded("superseded_data", node_ + " has set data aside after a recovery",
+             folder +
+                 " may have acknowledged updates that the cluster lacks. Start a lone node "
+                 "there to read them, or delete that folder");
+    problems_.back().command =
+        phrase::command({"run", "--name", "old@127.0.0.1", "--data-dir", folder});
+  }
   if (const std::string damage = status_["saved"]["damage"].text(); !damage.empty()) {
     degraded("damaged", node_ + " has damaged records",
              damage +

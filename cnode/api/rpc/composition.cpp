@@ -31,16 +31,16 @@ constexpr std::size_t kMaxLeaveOptions = 8;
 constexpr std::chrono::milliseconds kLongestLeave = std::chrono::hours(24);
 
 // The children that a restarted port program adopts must not stop before the views have spoken.
-MembershipConfig with_first_majority(MembershipConfig ring) {
+MembershipConfig with_views(MembershipConfig ring, ViewDriver& views) {
   if (ring.resume) ring.majority = Majority::present;
+  ring.sharing = [&views](const Term& node) { return views.sharing_with(node); };
   return ring;
 }
 
 // Without a setting, a member starts as it ended. So it does not serve alone after a restart.
 CompositionConfig with_first_policy(CompositionConfig config) {
   const auto& views = config.views;
-  if (config.learns_policy && config.ring.ring_file && views &&
-      (views->voters.exist() || views->origin == Origin::learner))
+  if (config.learns_policy && views && (views->voters.exist() || views->origin == Origin::learner))
     config.ring.partitions = PartitionPolicy::quorum;
   return config;
 }
@@ -48,9 +48,8 @@ CompositionConfig with_first_policy(CompositionConfig config) {
 // A copy of a directory under another name may be a staging system. It would dial the members of
 // its ring file and merge with them, so it goes by `join` alone.
 CompositionConfig with_own_ring(CompositionConfig config) {
-  if (!config.views || !config.ring.ring_file) return config;
+  if (!config.views) return config;
   const ViewRecord& views = *config.views;
-  LwwSet& nodes = config.ring.ring_file->nodes;
   config.ring.is_sole_voter = views.cluster != ClusterId::none &&
                               views.voters.current.size() == 1 && !views.voters.changing() &&
                               !views.voters.name_of(views.replica).is_nil();
@@ -58,7 +57,8 @@ CompositionConfig with_own_ring(CompositionConfig config) {
   const bool is_copy = views.directory != DirectoryId::unknown &&
                        config.directory != DirectoryId::unknown &&
                        views.directory != config.directory;
-  if (is_copy && !nodes.contains(config.ring.self)) nodes = {};
+  auto& file = config.ring.ring_file;
+  if (is_copy && file && !file->nodes.contains(config.ring.self)) file->nodes = {};
   return config;
 }
 
@@ -98,6 +98,7 @@ struct Composition::Impl {
   Instant started{};
   std::string cannot_run;  // what the join guard said last; empty: this node can run everything
   std::optional<NodeEnd> gave_up;
+  bool is_told_to_forget = false;
   bool guard_asked = false;  // with --force: a question is under way
 };
 
@@ -107,7 +108,7 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
       config(with_own_ring(with_first_policy(std::move(given)))),
       view(config.ring.self, config.rings),
       supervision(node, view, registry, runtime, top(), config.database),
-      nano_ring(with_first_majority(config.ring), view, hooks()),
+      nano_ring(with_views(config.ring, supervision.state()->views), view, hooks()),
       serverrings(runtime, std::move(config.serverrings)),
       unserved(config.store_record, supervision.state()->stores.database.get(),
                config.database.location) {
@@ -124,10 +125,8 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
     supervision.state()->policy.note_lone_past();
   supervision.state()->connected.set_mode(config.join_mode);
   supervision.state()->settings.nano_ring = &nano_ring;
-  ViewRecord views = config.views.value_or(ViewRecord{});
-  // A member without a ring file is new to whichever ring it joins. Its epochs still grow.
-  if (!config.ring.ring_file) views.voters = {}, views.installed = ViewNumber::none;
-  supervision.state()->views.set_record(std::move(views), config.directory, config.has_files);
+  supervision.state()->views.set_record(config.views.value_or(ViewRecord{}), config.directory,
+                                        config.has_files);
   start_maps();
   if (config.has_files) watch_disk();
   supervision.state()->faults.start(std::move(config.crashes));
@@ -346,6 +345,7 @@ RpcFunction Composition::Impl::answer_leave() {
 }
 
 void Composition::Impl::leave(ProcessContext& context, bool forget) {
+  is_told_to_forget = is_told_to_forget || forget;
   nano_ring.leave(context, forget ? Membership::Forget::yes : Membership::Forget::no);
 }
 
@@ -367,8 +367,10 @@ Term Composition::Impl::status(ProcessContext& context) const {
     fields.emplace_back(atom("http_error"), binary(error));
   if (port && port->workers() != nullptr)
     fields.emplace_back(atom("workers"), port->workers()->status());
-  fields.emplace_back(atom("resources"),
-                      resources_term(*supervision.state(), config.system_resources()));
+  const SystemResources system = config.system_resources();
+  fields.emplace_back(atom("resources"), resources_term(*supervision.state(), system));
+  if (!system.superseded.empty())
+    fields.emplace_back(atom("superseded"), binary(system.superseded.front()));
   return with_program_status(
       Term::map(std::move(fields)), node, *supervision.state()->resolver.ring_of_all(),
       {context.time().now, context.time().now - started, config.options.published,
@@ -424,6 +426,8 @@ bool Composition::has_left_its_data() const {
   const SupervisionState& all = *impl_->supervision.state();
   return impl_->nano_ring.forgets() && all.leave.data_left == DataLeft::with_others;
 }
+
+bool Composition::is_told_to_forget() const { return impl_->is_told_to_forget; }
 
 BrokenInvariant Composition::check_invariants() const {
   const SupervisionState& all = *impl_->supervision.state();

@@ -105,6 +105,7 @@ class Composition {
   void record_fault(ProcessContext&, const ChildFault&, std::function<void(bool is_stored)> then);
   // The node has left for good, and a member that stays has all that it had stored.
   bool has_left_its_data() const;
+  bool is_told_to_forget() const;  // and has not merely been removed
   BrokenInvariant check_invariants() const;
 
  private:

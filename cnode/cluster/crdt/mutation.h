@@ -41,6 +41,10 @@ enum class Mutation {
   merge_superseded,  // its id wins instead, and the members of the old one hand their states over
   merge_unrelated,   // a cluster that was restored or copied merges like any other
   join_either,       // a new member joins either of two clusters that stay apart
+  lost_disks_go_on,  // a ring goes on by itself after most voters have lost their disks
+  force_of_one,      // a force that names one voter overrules all
+  never_lives_on,    // a cluster that has served throughout is superseded
+  shared_gossip,     // clusters that stay apart exchange gossip
 };
 
 #ifdef SUPERVISORRING_MUTANTS

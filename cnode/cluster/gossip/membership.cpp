@@ -42,11 +42,15 @@ void Membership::handle_message(const Term& message, Time time) {
 
 void Membership::handle(Reconcile& gossip, Time time) {
   const Term sender = gossip.from.node();
-  if (forgetting_.is_on() && me_.takes_part()) drop_forgotten(gossip, time);
-  forgetting_.refuse_departed(gossip, me_, time.now);
+  const Sharing sharing = config_.sharing(sender);
+  if (sharing == Sharing::never) return;
   // A leaving member writes the receiver's own pid as the sender; that one needs no ack.
   const bool is_own = sender == me_.self;
   if (!is_own) me_.emit(Send{gossip.from, ack_message(gossip.reference)});
+  if (sharing == Sharing::not_yet) return;
+
+  if (forgetting_.is_on() && me_.takes_part()) drop_forgotten(gossip, time);
+  forgetting_.refuse_departed(gossip, me_, time.now);
   if (!may_merge(gossip, "gossip of " + to_text(sender), time)) return;
   const bool was_up = me_.up.is_member(sender), was_away = me_.is_away(sender);
   if (me_.phase == Phase::asking) note_earlier_life(gossip.nodes);
@@ -105,7 +109,9 @@ void Membership::remove_member(const Term& node, Time time) {
   gossip_.announce({node}, time);
 }
 
+// The caller judges the answer. This member only learns that the two have met.
 void Membership::handle(const GetSet& call, Time) {
+  config_.sharing(call.from[0].node());
   const LwwSet& set = call.set == RingSet::nodes ? me_.nodes : me_.up;
   me_.emit(Reply{call.from, set.to_term(evidence_.form_of(call.from[0].node()))});
 }
@@ -128,7 +134,9 @@ void Membership::handle(const Ack& ack, Time time) {
 }
 
 void Membership::handle_news(const Term& sender, RingSets news, Time time) {
-  if (me_.phase == Phase::gone || sender == me_.self || !is_member_name(sender)) return;
+  if (me_.phase == Phase::gone || sender == me_.self || !is_member_name(sender) ||
+      config_.sharing(sender) != Sharing::yes)
+    return;
   if (forgetting_.is_on() && me_.takes_part()) forgetting_.refuse_old(news, me_, time);
   forgetting_.refuse_departed(news, me_, time.now);
   if (!may_merge(news, "news of " + to_text(sender), time)) return;
@@ -147,7 +155,7 @@ void Membership::handle_news(const Term& sender, RingSets news, Time time) {
 // aside, learns what it lacks in other ways.
 void Membership::handle_digest(const Term& sender, const SetsDigest& theirs, Time time) {
   if (me_.phase == Phase::gone || sender == me_.self || theirs.from.node() != sender ||
-      !is_member_name(sender))
+      !is_member_name(sender) || config_.sharing(sender) == Sharing::never)
     return;
   me_.emit(Send{theirs.from, ack_message(theirs.reference)});
   if (me_.knows(sender)) verdicts_.heard(sender, time);
@@ -484,6 +492,9 @@ void Membership::ask_sets(const Term& node) {
 }
 
 void Membership::set_answered(const Term& node, RingSet set, const Term& answer, Time time) {
+  if (const Sharing sharing = config_.sharing(node); sharing != Sharing::yes)
+    return set_unanswered(
+        node, set, sharing == Sharing::never ? Unanswered::unreachable : Unanswered::silent, time);
   const bool outdated = evidence_.answered(node);
   if (me_.phase == Phase::asking) return candidate_answered(node, set, answer, time);
   const bool confirms = me_.phase == Phase::entering && confirming_ && node == contact_;
@@ -781,7 +792,10 @@ void Membership::begin_leave(Forget forget, Time time) {
 
 void Membership::finish_leave(Time time) {
   if (me_.phase == Phase::gone) return;
-  const std::vector<Term> others = me_.others_up();
+  std::vector<Term> others = me_.others_up();
+  // The last gossip does not name its sender, so its receivers cannot refuse it.
+  std::erase_if(others,
+                [this](const Term& node) { return config_.sharing(node) == Sharing::never; });
   me_.phase = Phase::gone;  // from here on nothing is answered, and nothing else is sent
   const bool was_up = me_.up.is_member(me_.self);
   if (forget_ == Forget::yes) me_.depart(me_.self, time.wall);

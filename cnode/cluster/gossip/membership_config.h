@@ -1,6 +1,7 @@
 // MembershipConfig: what a member is told when it starts.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <vector>
 
@@ -10,6 +11,13 @@
 #include "supervisorring/time.h"
 
 namespace supervisorring {
+
+// Whether another node's sets may be merged with this member's.
+enum class Sharing : std::uint8_t {
+  yes,
+  not_yet,  // The node has not said to which cluster it belongs.
+  never,    // Its cluster stays apart from this one, so it gets no acknowledgement either.
+};
 
 struct MembershipConfig {
   Term self;               // "a@b", an atom
@@ -30,6 +38,7 @@ struct MembershipConfig {
   PartitionPolicy partitions = PartitionPolicy::keep_all;
   std::uint64_t seed = 1;
   Majority majority = Majority::by_gossip;  // until Membership::majority_is()
+  std::function<Sharing(const Term& node)> sharing = [](const Term&) { return Sharing::yes; };
 };
 
 }  // namespace supervisorring

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <string>
+#include <vector>
 
 namespace supervisorring {
 
@@ -30,8 +32,9 @@ struct VmResources {
 
 struct SystemResources {
   ResourceUsage descriptors;
-  ResourceUsage disk_bytes;         // of the file system that has the data directory
-  ResourceUsage memory_bytes = {};  // of the container
+  ResourceUsage disk_bytes;                  // of the file system that has the data directory
+  ResourceUsage memory_bytes = {};           // of the container
+  std::vector<std::string> superseded = {};  // folders that take space, and that nobody has read
 };
 // It must not block.
 using ReadSystemResources = std::function<SystemResources()>;

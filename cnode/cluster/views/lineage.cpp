@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cluster/crdt/mutation.h"
+#include "cluster/views/view_record.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {
@@ -14,15 +16,24 @@ Term id_term(auto id) { return integer(static_cast<std::int64_t>(id)); }
 
 }  // namespace
 
-// A cluster that has gained a voter since has lived on. Then its supposed successor may have come
-// from an obsolete disk, so the two only stay apart.
-bool Lineage::supersedes(ClusterId other, const Voters& voters) const {
-  const auto found = ancestors.find(other);
-  if (found == ancestors.end()) return false;
+// If the other has lived on, this one may have come from an obsolete disk or from a member that was
+// only cut off. Old disks that merely boot together show none of these signs.
+bool Lineage::supersedes(ClusterId other, const Lineage& theirs, const SignsOfLife& signs) const {
+  if (!overrules(other)) return false;
 
-  const Ancestor& known = found->second;
-  const auto is_known = [&](const auto& voter) { return known.voters.contains(voter.second); };
-  return voters.stamp <= known.view || std::ranges::all_of(voters.replicas, is_known);
+  const Ancestor& known = ancestors.at(other);
+  const bool has_outlived = std::ranges::any_of(theirs.ancestors, [&](const auto& each) {
+    return !theirs.overrules(each.first) && (each.first == cluster || overrules(each.first));
+  });
+  const bool has_new_voter = std::ranges::any_of(
+      signs.voters.replicas, [&](const auto& each) { return !known.voters.contains(each.second); });
+  const bool has_removed_survivor = std::ranges::any_of(heirs, [&](const auto& each) {
+    return known.voters.contains(each.second) && signs.removed.contains(each.first);
+  });
+  const bool has_served = signs.serves_since && *signs.serves_since <= birth_of(cluster) &&
+                          !mutated(Mutation::never_lives_on);
+  return !has_outlived && !has_served &&
+         (signs.voters.stamp <= known.view || (!has_new_voter && !has_removed_survivor));
 }
 
 Term to_term(const Lineage& lineage) {

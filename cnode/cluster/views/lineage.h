@@ -1,11 +1,13 @@
-// Lineage: how a cluster came to be, if an operator or a loss of disks had a hand in it.
+// Lineage: how a cluster came to be, if an operator had a hand in it.
 //
 // Whatever overrules the voters starts a cluster with a new id, and data never crosses between ids
 // by itself. So a cluster with a lineage merges with no other. It has one if it was bootstrapped or
 // restored, or has taken over from another cluster. docs/internals/formats.md has the format.
 #pragma once
 
+#include <chrono>
 #include <map>
+#include <optional>
 #include <set>
 
 #include "cluster/views/view.h"
@@ -18,6 +20,14 @@ enum class ClusterId : std::int64_t { none = 0, undated = 1 };
 
 // Members of earlier ancestors stay apart. The limit bounds the size of a hello.
 inline constexpr std::size_t kMaxAncestors = 32;
+
+// What shows whether a cluster has lived on since its voters were overruled.
+struct SignsOfLife {
+  Voters voters;
+  NodeSet removed;  // from its ring, by a command
+  // It has had a quorum without interruption since that time after 1970.
+  std::optional<std::chrono::milliseconds> serves_since;
+};
 
 struct Lineage {
   // What the members last knew of a cluster whose voters they have overruled.
@@ -33,14 +43,18 @@ struct Lineage {
   ClusterId parent = ClusterId::none;
   ViewNumber first_view = ViewNumber::none;
   std::int64_t ring = 0;                      // Voters::ring of that view
-  std::map<Term, ReplicaId, Precedes> heirs;  // the members of that view
+  std::map<Term, ReplicaId, Precedes> heirs;  // the members of that view, also by former names
   // The clusters that it supersedes. One that has begun on copies of the disks supersedes none.
+  // An empty entry stands for a cluster that has overruled this one in vain.
   std::map<ClusterId, Ancestor> ancestors;
 
   bool exists() const { return cluster != ClusterId::none; }
   bool has_parent() const { return parent != ClusterId::none; }
-  // Tells whether a member of `other` that knows these voters has to give up its data.
-  bool supersedes(ClusterId other, const Voters&) const;
+  bool overrules(ClusterId other) const {
+    return ancestors.contains(other) && ancestors.at(other) != Ancestor{};
+  }
+  // Tells whether the cluster `other`, whose own lineage is `theirs`, has to give way to this one.
+  bool supersedes(ClusterId other, const Lineage& theirs, const SignsOfLife&) const;
   bool operator==(const Lineage&) const = default;
 };
 

@@ -10,9 +10,6 @@ namespace supervisorring {
 
 namespace {
 
-constexpr const char* kStartOrRemove =
-    ", or use ringnode remove --force on those that are lost for good. Check the cookie first";
-
 std::string listing(const NodeSet& nodes) { return to_text(to_term(nodes), 300); }
 
 NodeSet absent_voters(const Voters& voters, const NodeSet& members) {
@@ -21,6 +18,14 @@ NodeSet absent_voters(const Voters& voters, const NodeSet& members) {
     for (const Term& voter : *set)
       if (!members.contains(voter)) absent.insert(voter);
   return absent;
+}
+
+std::string advise_force(const NodeSet& lost, const NodeSet& members) {
+  std::string commands;
+  for (const Term& node : lost)
+    commands += std::string(commands.empty() ? "" : " and ") + "ringnode remove --force --name " +
+                std::string(members.begin()->atom_name()) + " " + std::string(node.atom_name());
+  return std::string(". ") + kConditionOfForce + ", accept the loss with " + commands;
 }
 
 // Where rings have merged, the one with the most voters goes on.
@@ -60,50 +65,112 @@ bool are_all_disks_behind(const Promises& promises, const NodeSet& behind) {
          });
 }
 
-// A doubtful member vouches for as little as one that has lost its disk.
-std::optional<Error> check_quorum(Promises promises, const NodeSet& doubtful, const Voters& voters,
-                                  const ViewRules& rules, std::vector<std::string>& warnings) {
-  for (const Term& node : doubtful) promises.at(node) = {};
+// The voters that vouch for nothing.
+struct MissingVoters {
+  NodeSet absent;
+  NodeSet replaced;  // They run on another disk, an empty one, or one that has gone back in time.
+  NodeSet copied;    // They run under a new name on a copy, so the original may be running too.
+};
+
+MissingVoters find_missing(Voters& voters, const Promises& promises, const ViewRules& rules) {
+  const NodeSet doubtful = follow_renames(voters, promises);
+  MissingVoters missing{.absent = absent_voters(voters, members_of(promises))};
+  for (const auto& [node, promise] : promises) {
+    // A disk also lacks the voters before the founding is complete, and after they were dissolved.
+    const bool is_emptied = promise.voters.ring != voters.ring && rules.is_founded &&
+                            promise.founding != Founding::resumed;
+    if (doubtful.contains(node) && voters.name_of(promise.replica) == node)
+      missing.copied.insert(node);
+    else if (voters.includes(node) && (doubtful.contains(node) || is_emptied))
+      missing.replaced.insert(node);
+  }
+  return missing;
+}
+
+NodeSet without(NodeSet nodes, const NodeSet& others) {
+  for (const Term& node : others) nodes.erase(node);
+  return nodes;
+}
+
+// Tells whether the members may go on without a command.
+bool may_go_on(Promises promises, const MissingVoters& missing, const Voters& voters,
+               const ViewRules& rules, std::vector<std::string>& warnings) {
+  for (const NodeSet* const set : {&missing.replaced, &missing.copied})
+    for (const Term& node : *set) promises.at(node) = {};
   const NodeSet members = members_of(promises);
-  if (!voters.has_quorum(members) && mutated(Mutation::no_quorum)) return std::nullopt;
-  if (!voters.has_quorum(members)) return Error{too_few_voters(voters, members)};
+  if (!voters.has_quorum(members)) return mutated(Mutation::no_quorum);
   // These members have lost their memory, and with it any write that was not synced.
   const NodeSet wiped = members_where(promises, [&](const Promise& promise) {
     return promise.complete == ViewNumber::none || promise.voters.ring != voters.ring;
   });
-  const NodeSet absent = absent_voters(voters, members);
-  NodeSet unsure = absent;
+  NodeSet unsure = missing.absent;
   unsure.insert(wiped.begin(), wiped.end());
-  if (has_all_writes(promises, voters, unsure)) return std::nullopt;
+  if (has_all_writes(promises, voters, unsure)) return true;
   // A write may be only on an absent voter and on a disk that is lost.
   const NodeSet intact = members_where(
       promises, [&](const Promise& promise) { return promise.voters.ring == voters.ring; });
-  if (!absent.empty() && (!voters.has_quorum(wiped) || !voters.has_quorum(intact) ||
-                          are_all_disks_behind(promises, rules.behind)))
-    return Error{"the latest checkpoints may be only on " + listing(absent) + "; start them" +
-                 kStartOrRemove};
+  if (!missing.absent.empty() && (!voters.has_quorum(wiped) || !voters.has_quorum(intact) ||
+                                  are_all_disks_behind(promises, rules.behind)))
+    return false;
   // Nothing has been written yet, so nothing can be lost.
-  if (rules.is_founding) return std::nullopt;
+  if (rules.unused_ring == voters.ring) return true;
   // Each write is on the disks of a quorum, and so on one of these.
-  if (rules.syncs && voters.has_quorum(intact)) return std::nullopt;
+  if (rules.syncs && voters.has_quorum(intact)) return true;
+  if (rules.keeps_states && !voters.has_quorum(without(members, missing.replaced)) &&
+      !mutated(Mutation::lost_disks_go_on))
+    return false;
   warnings.push_back("a quorum of the voters has restarted (" + listing(wiped) +
                      "): children go on from the newest checkpoints that the members have");
+  return true;
+}
+
+// Force has to name every voter whose disk is missing, since any of them may have the only copy of
+// a write. So all remaining voters are in the view, and no tie-break is involved.
+std::optional<Error> force_out(Voters& voters, const MissingVoters& missing,
+                               const Promises& promises, std::vector<std::string>& warnings) {
+  const NodeSet members = members_of(promises);
+  NodeSet lost = missing.absent;
+  lost.insert(missing.replaced.begin(), missing.replaced.end());
+  NodeSet unnamed = lost;
+  for (const auto& [node, promise] : promises) unnamed = without(unnamed, promise.forced_out);
+  if (mutated(Mutation::force_of_one) && unnamed != lost) unnamed.clear();
+  if (!unnamed.empty() && !voters.has_quorum(members))
+    return Error{too_few_voters(voters, members, unnamed)};
+  if (!unnamed.empty() && missing.absent.empty())
+    return Error{"the latest checkpoints may be only on the former disks of " + listing(lost) +
+                 "; start them on those" + advise_force(unnamed, members)};
+  if (!unnamed.empty())
+    return Error{"the latest checkpoints may be only on " + listing(missing.absent) +
+                 "; start them" + advise_force(unnamed, members)};
+
+  voters.current = without(voters.current, lost);
+  voters.previous = without(voters.previous, lost);
+  voters.tie_breaker = voters.previous_tie_breaker = Term();
+  if (voters.current.empty()) voters.current = members;
+  for (const Term& node : lost)
+    warnings.push_back(to_text(node, 100) +
+                       " is no voter any more, by force: the guarantees of quorum do not cover "
+                       "what it has acknowledged, or does if it still runs");
   return std::nullopt;
 }
 
-// If the last voter is removed, the members vote from now on.
-void force_out(Voters& voters, const Promises& promises, std::vector<std::string>& warnings) {
-  for (const auto& [member, promise] : promises)
-    for (const Term& node : promise.forced_out) {
-      if (promises.contains(node) || !voters.includes(node)) continue;
-      voters.current.erase(node);
-      voters.previous.erase(node);
-      voters.tie_breaker = voters.previous_tie_breaker = Term();
-      warnings.push_back(to_text(node, 100) +
-                         " is no voter any more, by force: the guarantees of quorum do not "
-                         "cover what it has acknowledged, or does if it still runs");
-    }
-  if (voters.current.empty()) voters.current = members_of(promises);
+// The disks that are left out may be a quorum of their own, which knows nothing of this view.
+Result<Succession> admit(Voters& voters, const Promises& promises, const ViewRules& rules,
+                         std::vector<std::string>& warnings) {
+  const MissingVoters missing = find_missing(voters, promises, rules);
+  const NodeSet originals = without(members_of(promises), missing.copied);
+  if (!may_go_on(promises, missing, voters, rules, warnings)) {
+    if (auto error = force_out(voters, missing, promises, warnings)) return *error;
+  } else if (voters.has_quorum(without(originals, missing.replaced)) ||
+             (missing.copied.empty() && (rules.keeps_states || missing.replaced.empty()) &&
+              !mutated(Mutation::lost_disks_go_on))) {
+    return Succession::continues;
+  }
+
+  const bool has_original = std::ranges::any_of(promises, [&](const auto& each) {
+    return each.second.voters.ring == voters.ring && !each.second.is_copy;
+  });
+  return has_original && missing.copied.empty() ? Succession::supersedes : Succession::forks;
 }
 
 // A change is over when the members have caught up and synced in a view that had both sets.
@@ -115,35 +182,9 @@ bool is_change_over(const Voters& voters, const Promises& promises, const ViewRu
   return rules.last == voters.stamp && voters.has_quorum(caught_up);
 }
 
-// The disks that are left out may be a quorum of their own, which knows nothing of this view.
-Succession succession_of(Voters voters, const Promises& promises) {
-  const auto any = [&](const auto& holds) { return !members_where(promises, holds).empty(); };
-  if (!voters.exist())
-    return any([](const Promise& each) { return each.founding == Founding::ordered; })
-               ? Succession::forks
-               : Succession::continues;
-
-  NodeSet recorded = members_of(promises);
-  for (const Term& node : follow_renames(voters, promises)) recorded.erase(node);
-  const auto is_forced = [&](const Term& node) {
-    return !promises.contains(node) && voters.includes(node);
-  };
-  const bool uses_force =
-      any([&](const Promise& each) { return std::ranges::any_of(each.forced_out, is_forced); });
-  if (!uses_force && (voters.has_quorum(recorded) || mutated(Mutation::no_quorum)))
-    return Succession::continues;
-
-  const bool has_original =
-      any([&](const Promise& each) { return each.voters.ring == voters.ring && !each.is_copy; });
-  return has_original ? Succession::supersedes : Succession::forks;
-}
-
 // The view that ends a change begins the next. So voters that are not changing are as wanted.
-Result<Voters> continued_voters(Voters voters, const Promises& promises, const ViewRules& rules,
-                                std::vector<std::string>& warnings) {
-  const NodeSet doubtful = follow_renames(voters, promises);
-  force_out(voters, promises, warnings);
-  if (auto error = check_quorum(promises, doubtful, voters, rules, warnings)) return *error;
+Voters continued_voters(Voters voters, const Promises& promises, const ViewRules& rules,
+                        std::vector<std::string>& warnings) {
   const NodeSet foreign = members_where(promises, [&](const Promise& promise) {
     return promise.voters.exist() && promise.voters.ring != voters.ring;
   });
@@ -180,12 +221,20 @@ Result<Voters> founded_voters(Founding founding, const Promises& promises, const
                "Only for a new, empty cluster, run ringnode bootstrap"};
 }
 
-Result<Voters> next_voters(const Voters& before, ViewNumber number, const Promises& promises,
-                           const ViewRules& rules, std::vector<std::string>& warnings) {
+// It also gives `next` its succession and its warnings.
+Result<Voters> next_voters(Voters before, const Promises& promises, const ViewRules& rules,
+                           NextView& next) {
   const auto any = [&](const auto& holds) { return !members_where(promises, holds).empty(); };
   Founding founding = Founding::allowed;
   for (const auto& [node, promise] : promises) founding = std::max(founding, promise.founding);
-  auto voters = before.exist() ? continued_voters(before, promises, rules, warnings)
+  const Result<Succession> succession = before.exist()
+                                            ? admit(before, promises, rules, next.warnings)
+                                        : founding == Founding::ordered ? Succession::forks
+                                                                        : Succession::continues;
+  if (!succession) return Error{succession.error()};
+  next.succession = *succession;
+
+  auto voters = before.exist() ? continued_voters(before, promises, rules, next.warnings)
                                : founded_voters(founding, promises, rules);
   if (!voters) return voters;
   // Until a view has been active, the voters may be those of a founding that did not complete.
@@ -199,7 +248,7 @@ Result<Voters> next_voters(const Voters& before, ViewNumber number, const Promis
   record_replicas(*voters, promises);
   if (any([](const Promise& each) { return each.replica == ReplicaId::none; }))
     *voters = voters->names_only();
-  voters->stamp = number;
+  voters->stamp = next.view.number;
   return voters;
 }
 
@@ -227,22 +276,22 @@ std::string too_few_nodes(std::size_t up, std::size_t cluster_size) {
                   : "");
 }
 
-std::string too_few_voters(const Voters& voters, const NodeSet& up) {
+std::string too_few_voters(const Voters& voters, const NodeSet& up, const NodeSet& unnamed) {
   const NodeSet absent = absent_voters(voters, up);
   const std::size_t all = absent_voters(voters, {}).size(), present = all - absent.size();
   return std::to_string(present) + " of " + std::to_string(all) + " voters " +
          (present == 1 ? "is" : "are") + " up, which is no quorum; start or reconnect " +
-         listing(absent) + kStartOrRemove;
+         listing(absent) + ", and check their cookie" +
+         advise_force(unnamed.empty() ? absent : unnamed, up);
 }
 
 Result<NextView> next_view(ViewNumber number, const Promises& promises, const ViewRules& rules) {
   NextView next{{number}, {}};
   const Voters before = rules.quorum ? latest_voters(promises) : Voters{};
   if (rules.quorum) {
-    auto voters = next_voters(before, number, promises, rules, next.warnings);
+    auto voters = next_voters(before, promises, rules, next);
     if (!voters) return Error{voters.error()};
     next.view.voters = std::move(*voters);
-    next.succession = succession_of(before, promises);
     next.overruled.view = before.stamp;
     for (const auto& [node, replica] : before.replicas) next.overruled.voters.insert(replica);
   }

@@ -23,18 +23,19 @@ struct ViewRules {
   NodeSet beams;    // see Intentions
   // When these members last ended, their disks lacked writes that were acknowledged from memory.
   NodeSet behind;
-  bool is_founding = false;  // The leader has founded the ring, and has not been active yet.
-  NodeSet failing = {};      // see Intentions
-  bool is_founded = false;   // A view of the leader's cluster has been active.
-  bool syncs = false;        // Writes are acknowledged from the disks.
-  NodeSet left = {};         // see Intentions
+  std::int64_t unused_ring = 0;  // The leader has founded it, and has not been active yet.
+  NodeSet failing = {};          // see Intentions
+  bool is_founded = false;       // A view of the leader's cluster has been active.
+  bool syncs = false;            // Writes are acknowledged from the disks.
+  NodeSet left = {};             // see Intentions
+  bool keeps_states = true;      // Without that, a lost disk takes no state with it.
 };
 
 // Whether a view continues the cluster of its members (lineage.h).
 enum class Succession : std::uint8_t {
   continues,
   supersedes,  // It overrules voters that may come back.
-  forks,       // It does so without any original disk of that cluster, which may be running.
+  forks,       // It does so on copies of that cluster's disks, which may be running.
 };
 
 struct NextView {
@@ -52,8 +53,11 @@ inline constexpr const char* kCheckBeforeFounding =
     "If other nodes should be running, check that this one has their cookie (RELEASE_COOKIE) and "
     "their name before the @, which may both change with a build. ";
 
+inline constexpr const char* kConditionOfForce =
+    "Only if those machines or their disks are gone for good, and not merely out of reach";
+
 // These name a cause and its remedy.
 std::string too_few_nodes(std::size_t up, std::size_t cluster_size);
-std::string too_few_voters(const Voters&, const NodeSet& up);
+std::string too_few_voters(const Voters&, const NodeSet& up, const NodeSet& unnamed = {});
 
 }  // namespace supervisorring

@@ -141,9 +141,8 @@ void Views::caught_up() {
   phase_ = Phase::active;
   complete_ = view_->number;
   if (!voters().changing()) is_admitted_ = !lacks_vote();
-  std::erase_if(forced_out_, [this](const Term& node) {
-    return !voters().includes(node) || view_->find(node) != nullptr;
-  });
+  for (const Term& node : std::exchange(forced_out_, {}))
+    if (view_->find(node) == nullptr) effects_.emplace_back(views::Remove{node});
   // All members have installed these voters, so the founding is complete.
   if (voters().exist() && record_.cluster == ClusterId::none) {
     record_.cluster = cluster_of_ring(voters().ring);
@@ -525,12 +524,12 @@ void Views::conclude() {
   Promises& promises = proposal_->promises;
   promises.insert_or_assign(self_, own_promise(ViewNumber::none, kAllSupervisors));
   const NodeSet beams = around_.electorate.beams_among(proposal_->members);
-  auto next =
-      next_view(proposal_->number, promises,
-                {quorum_, around_.nodes, around_.new_ring, view_ ? view_->number : ViewNumber::none,
-                 synced_, around_.removed, beams, around_.disks.behind,
-                 has_founded_ && complete_ == ViewNumber::none, around_.disks.failing,
-                 record_.cluster != ClusterId::none, around_.disks.are_synced, around_.left});
+  auto next = next_view(proposal_->number, promises,
+                        {quorum_, around_.nodes, around_.new_ring,
+                         view_ ? view_->number : ViewNumber::none, synced_, around_.removed, beams,
+                         around_.disks.behind, complete_ == ViewNumber::none ? founded_ring_ : 0,
+                         around_.disks.failing, record_.cluster != ClusterId::none,
+                         around_.disks.are_synced, around_.left, around_.keeps_states});
   if (stored_.reserved >= proposal_->number || may_skip_disk()) proposal_->reserved.insert(self_);
   proposal_->awaits_disks = next && !are_enough_disks(proposal_->reserved, next->view);
   if (proposal_->awaits_disks) return;
@@ -544,9 +543,8 @@ void Views::conclude() {
     return refused(next.error());
   }
   intentions_ = intentions_of(promises, beams);
-  has_founded_ = has_founded_ || std::ranges::none_of(promises, [](const auto& each) {
-                   return each.second.voters.exist();
-                 });
+  if (std::ranges::none_of(promises, [](const auto& each) { return each.second.voters.exist(); }))
+    founded_ring_ = next->view.voters.ring;
   if (next->succession != Succession::continues) begin_cluster(*next, promises);
   const ViewScope scope = scope_of(*proposal_);
   proposal_.reset();
@@ -604,23 +602,49 @@ ClusterClaim Views::claim() const {
   return claim;
 }
 
-void Views::meet(const Lineage& other) {
+void Views::meet(const Lineage& other, const SignsOfLife& own) {
   if (!quorum_ || !other.exists() || is_superseded()) return;
 
+  std::optional<Lineage> next;
   if (other.cluster == record_.cluster) {
-    if (record_.lineage.has_parent() || record_.lineage == other) return;
-    if (record_.lineage.exists() && !other.has_parent()) return;
-  } else if (record_.is_heir_in(other)) {
-    // An heir's replica id is also that of the directory from which it was copied.
-    const auto heir = other.heirs.find(self_);
-    const bool is_named = heir != other.heirs.end() && heir->second == record_.replica;
-    if (!is_named && !other.ancestors.contains(record_.cluster)) return;
-    record_.cluster = other.cluster;
-  } else if (!other.supersedes(record_.cluster, voters())) {
-    return;
+    next = record_.lineage.has_parent() ? record_.lineage : other;
+    for (const Lineage* const each : {&other, &std::as_const(record_.lineage)})
+      next->ancestors.insert(each->ancestors.begin(), each->ancestors.end());
+  } else {
+    next = follow_or_outlive(other, own);
   }
-  record_.lineage = other;
-  persist();
+  if (next && std::exchange(record_.lineage, *next) != *next) persist();
+}
+
+// Returns the lineage to keep. With that of `other` and its own id, this member is superseded.
+std::optional<Lineage> Views::follow_or_outlive(const Lineage& other, const SignsOfLife& own) {
+  const bool is_overruled = other.overrules(record_.cluster);
+  // An heir's replica id is also that of the directory from which it was copied.
+  const auto heir = other.heirs.find(self_);
+  const bool is_heir =
+      record_.is_heir_in(other) &&
+      (is_overruled || (heir != other.heirs.end() && heir->second == record_.replica));
+  if (is_heir && (!is_overruled || promised_ >= other.first_view)) {
+    record_.cluster = other.cluster;
+    return other;
+  }
+  if (!is_overruled) return std::nullopt;
+
+  // The verdict has to outlast the next restart, which interrupts the service.
+  if (!other.supersedes(record_.cluster, record_.lineage, own)) {
+    Lineage kept = record_.lineage;
+    kept.cluster = record_.cluster;
+    kept.ancestors.try_emplace(other.cluster);
+    return kept;
+  }
+
+  // A member without a vote has not been named. It follows, unless it has seen a later view.
+  const Lineage::Ancestor& known = other.ancestors.at(record_.cluster);
+  const bool is_unnamed =
+      !known.voters.empty() && !known.voters.contains(record_.replica) && voters().exist();
+  if (is_unnamed && record_.installed > known.view) return std::nullopt;
+  if (is_heir || is_unnamed) record_.cluster = other.cluster;
+  return other;
 }
 
 void Views::keep_apart() {
@@ -652,6 +676,10 @@ void Views::begin_cluster(const NextView& next, const Promises& promises) {
     if (lineage.ancestors.size() >= kMaxAncestors)
       lineage.ancestors.erase(lineage.ancestors.begin());
     lineage.ancestors.emplace(record_.cluster, next.overruled);
+    // The old cluster would remove a survivor by the name that it knows.
+    for (const auto& [node, promise] : promises)
+      if (const Term former = promise.voters.name_of(promise.replica); !former.is_nil())
+        lineage.heirs.emplace(former, promise.replica);
   }
 
   record_.cluster = lineage.cluster;

@@ -17,6 +17,7 @@
 //     So under `quorum`, a member outside the latest view gets no write acknowledged.
 //   - A change of the voters ends only when a quorum of them has synced all earlier writes.
 //   - A member that has heard of voters founds no cluster, unless an operator orders it.
+//   - Only an operator overrules the voters, and supersedes only those whose disks were named.
 //   - A view that overrules the voters has a new cluster id (lineage.h). Its members learn that
 //     from the leader's claim, which has to be sent before the `install`.
 //   - Nothing is retransmitted. After a connection was lost, the members form a new view.
@@ -92,7 +93,8 @@ struct Surroundings {
   NodeSet left;              // see Intentions
   Electorate electorate;
   Disks disks;
-  NodeSet hidden;  // These are no candidates, even if they answer probes (links.h).
+  bool keeps_states = true;  // see ViewRules
+  NodeSet hidden;            // These are no candidates, even if they answer probes (links.h).
 };
 
 // What is particular to this start of the member.
@@ -117,7 +119,11 @@ struct Installed {
 struct Warn {
   std::string text;
 };
-using Effect = std::variant<Send, Persist, Installed, Warn>;
+// A view has gone on without this node, which an operator has named. Take it out of the ring.
+struct Remove {
+  Term node;
+};
+using Effect = std::variant<Send, Persist, Installed, Warn, Remove>;
 
 }  // namespace views
 
@@ -152,14 +158,14 @@ class Views {
   void renew();
   // Does the same for one supervisor. It has no effects before the next input.
   void renew(const Term& supervisor);
-  // Takes the node out of the voters of the next view, without their consent.
+  // Gives up the disk that this voter has had, if the others cannot go on without it.
   void remove_voter(const Term& node);
   // Lets the members that are up found a cluster, however few they are, unless one has voters.
   void bootstrap();
   // A member of the ring says this. Without a cluster of its own, this member joins that one.
   void meet(const ClusterClaim&);
   // A connected node has this lineage. This member may share it, follow it or be superseded by it.
-  void meet(const Lineage&);
+  void meet(const Lineage&, const SignsOfLife& own);
   // Gives the cluster a lineage if it has none, so that it merges with no other.
   void keep_apart();
   // The ring's policy has changed, or this member has learnt it.
@@ -253,6 +259,7 @@ class Views {
   void dissolve_voters();
   void give_up_quorum();
   void record_view();
+  std::optional<Lineage> follow_or_outlive(const Lineage&, const SignsOfLife&);
   void set_cluster(ClusterId);
   void begin_cluster(const NextView&, const Promises&);
   Founding founding() const;
@@ -288,7 +295,7 @@ class Views {
   int ticks_installing_ = 0, ticks_of_last_install_ = 0;  // from a promise until all have confirmed
   bool gone_ = false;
   bool is_admitted_ = false;
-  bool has_founded_ = false;
+  std::int64_t founded_ring_ = 0;
   bool is_promise_void_ = false;
   bool outdated_ = true;  // something has changed since this member's last promise
   Term asked_;            // the leader that was asked for a view since then

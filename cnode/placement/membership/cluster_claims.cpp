@@ -59,17 +59,42 @@ Result<bool> ClusterClaims::on_claim(const Term& node, const Term& term) {
   return true;
 }
 
-void ClusterClaims::refresh(ProcessContext& context) {
-  is_undecided_ = has_rival_ = false;
-  if (!settings_.uses_voters()) return;
+void ClusterClaims::forget(const Term& node) {
+  claims_.erase(node);
+  met_.erase(node);
+}
 
-  is_undecided_ = std::ranges::any_of(
-      claims_, [this](const auto& each) { return deters(each.second) && is_in_ring(each.first); });
-  if (!is_undecided_) pass_claims_to_core();
+bool ClusterClaims::refuses_gossip(const Term& node) {
+  if (!claims_.contains(node) || !stays_apart(node, claims_.at(node))) return false;
+  met_.insert(node);
+  return !mutated(Mutation::shared_gossip);
+}
+
+bool ClusterClaims::stays_apart(const Term& node, const ClusterClaim& theirs) const {
+  if (core_ == nullptr || legacy_.any()) return false;
+  const ClusterId own = core_->record().cluster;
+  return deters(theirs) || (has_rival_ && theirs.cluster == ClusterId::none) ||
+         (settings_.uses_voters() && own != ClusterId::none && theirs.cluster != ClusterId::none &&
+          theirs.cluster != own && !may_merge_with(node) && !is_about_to_follow(node, theirs));
+}
+
+void ClusterClaims::refresh(ProcessContext& context, const std::function<NodeSet()>& removed) {
+  has_rival_ = has_rival_ && settings_.uses_voters();
+  is_undecided_ = std::ranges::any_of(claims_, [this](const auto& each) {
+    return deters(each.second) && (is_in_ring(each.first) || met_.contains(each.first));
+  });
+  service_age_.observe(claim(), claims_, context.time().wall);
+  if (!settings_.uses_voters()) return;
+  if (!is_undecided_) pass_claims_to_core(removed);
 
   NodeSet foreign;
+  const ViewRecord& own = core_->record();
   for (const auto& [node, theirs] : claims_) {
-    if (!is_in_ring(node) || kinship_of(node) != Kinship::foreign || !ring_.is_up(node)) continue;
+    // Separate rings may share a network of Erlang nodes, and have nothing to do with each other.
+    const bool concerns = met_.contains(node) || own.lineage.overrules(theirs.cluster) ||
+                          theirs.lineage.overrules(own.cluster) ||
+                          (is_in_ring(node) && ring_.is_up(node));
+    if (!concerns || kinship_of(node) != Kinship::foreign) continue;
     foreign.insert(node);
     if (!foreign_.contains(node)) warn_of(context, node, theirs);
   }
@@ -81,16 +106,18 @@ bool ClusterClaims::is_in_ring(const Term& node) const {
   return std::ranges::binary_search(ring_.nodes(), node, precedes);
 }
 
-void ClusterClaims::pass_claims_to_core() {
+void ClusterClaims::pass_claims_to_core(const std::function<NodeSet()>& removed) {
   if (const auto oldest = oldest_that_serves()) core_->meet(claims_.at(oldest->member));
-  // A member that has been removed by force is no longer in its successor's ring.
-  for (const auto& [node, theirs] : claims_) core_->meet(theirs.lineage);
+  for (const auto& [node, theirs] : claims_)
+    if (is_in_ring(node)) core_->meet(theirs);
 
-  for (const auto& [node, theirs] : claims_) {
-    if (!is_in_ring(node)) continue;
-    core_->meet(theirs);
-    core_->meet(theirs.lineage);
-  }
+  // A member of its own cluster may know that this has outlived the other.
+  const ClusterId own = core_->record().cluster;
+  for (const auto& [node, theirs] : claims_)
+    if (theirs.cluster == own) core_->meet(theirs.lineage, {});
+  for (const auto& [node, theirs] : claims_)
+    if (theirs.cluster != own && theirs.lineage.has_parent())
+      core_->meet(theirs.lineage, {core_->voters(), removed(), service_age_.since()});
 }
 
 // A member with voters and no cluster is in the middle of a founding, so it has chosen.
@@ -115,7 +142,7 @@ NodeSet ClusterClaims::unrelated() const {
 void ClusterClaims::warn_of(ProcessContext& context, const Term& node,
                             const ClusterClaim& theirs) const {
   const Lineage& lineage = core_->record().lineage;
-  if (older_cluster() || core_->is_superseded() || lineage.ancestors.contains(theirs.cluster) ||
+  if (older_cluster() || core_->is_superseded() || lineage.overrules(theirs.cluster) ||
       lineage.parent == theirs.cluster || is_undecided_ || theirs.cluster == ClusterId::none)
     return;
 
@@ -189,12 +216,22 @@ bool ClusterClaims::knows_other_cluster() const {
       nodes(), [this](const Term& node) { return kinship_of(node) == Kinship::foreign; });
 }
 
-bool ClusterClaims::has_serving_sibling() const {
-  return std::ranges::any_of(claims_, [own = claim().cluster, this](const auto& each) {
-    const auto& [node, theirs] = each;
-    return theirs.cluster == own && theirs.stage == ClusterClaim::Stage::serves &&
-           ring_.is_up(node);
+bool ClusterClaims::knows_voter() const {
+  using enum ClusterClaim::Stage;
+  return std::ranges::any_of(std::views::values(claims_), [own = claim()](const auto& theirs) {
+    return theirs.cluster == own.cluster && (theirs.stage == has_voters || theirs.stage == serves);
   });
+}
+
+bool ClusterClaims::is_serving_sibling(const Term& node) const {
+  const auto found = claims_.find(node);
+  return found != claims_.end() && found->second.cluster == core_->record().cluster &&
+         found->second.stage == ClusterClaim::Stage::serves;
+}
+
+bool ClusterClaims::has_serving_sibling() const {
+  return std::ranges::any_of(ring_.up(),
+                             [this](const Term& node) { return is_serving_sibling(node); });
 }
 
 std::optional<ClusterClaims::OtherCluster> ClusterClaims::older_cluster() const {
@@ -208,7 +245,7 @@ std::optional<ClusterClaims::OtherCluster> ClusterClaims::older_cluster() const 
 
 bool ClusterClaims::yields_to(const Term& node, const ClusterClaim& theirs) const {
   const ViewRecord& own = core_->record();
-  if (theirs.stage != ClusterClaim::Stage::serves || !ring_.is_up(node) ||
+  if (theirs.stage != ClusterClaim::Stage::serves || !(ring_.is_up(node) || met_.contains(node)) ||
       own.cluster == ClusterId::none || theirs.cluster == own.cluster)
     return false;
   if (may_merge_with(node)) return theirs.cluster < own.cluster;

@@ -4,7 +4,9 @@
 // compares the claims. ClusterMerge (cluster_merge.h) moves a member to an older cluster.
 //
 // Members of different clusters share gossip, but neither views nor data, until they merge. They
-// never do if either has a lineage (cluster/views/lineage.h), except that an empty one joins.
+// never do if either has a lineage (cluster/views/lineage.h), except that an empty one joins. Such
+// clusters stay apart, and share no gossip either, which would carry removals from one to the
+// other.
 //
 // A new member cannot know which of two such clusters is the wanted one. So it is undecided, and
 // stays out of both, until one is gone. The members of both tell it so in their claims, because it
@@ -20,6 +22,7 @@
 #include "cluster/member/settings.h"
 #include "cluster/views/views.h"
 #include "placement/legacy/legacy_detector.h"
+#include "placement/membership/service_age.h"
 
 namespace supervisorring {
 
@@ -49,18 +52,23 @@ class ClusterClaims final : public PeerTopic {
   // Sends the claim to a member that has just connected, since it may be newer than the hello.
   void repeat_to(ProcessContext&, const Term& node) const;
 
+  ServiceAge& service_age() { return service_age_; }
+
   // ---- the other members ------------------------------------------------------------------------
   std::optional<Term::Pair> entry() const override;
   Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   // Returns an error if `term` is not a claim.
   Result<bool> on_claim(const Term& node, const Term& term);
-  void forget(const Term& node) { claims_.erase(node); }
+  void forget(const Term& node);
   // Passes the claims to the core, and updates foreign(). REQUIRES: start() has been called.
-  void refresh(ProcessContext&);
+  // `removed` has the names that a command has taken out of the ring.
+  void refresh(ProcessContext&, const std::function<NodeSet()>& removed);
+  // Gossip has come from the node. Returns true if that is refused, which makes the node foreign.
+  bool refuses_gossip(const Term& node);
 
   // Returns the connected members that have sent a claim.
   auto nodes() const { return std::views::keys(claims_); }
-  // Returns the up members of other clusters.
+  // Returns the members of other clusters that are up, or have had to do with this one.
   const NodeSet& foreign() const { return foreign_; }
   // Returns those of them whose cluster will not merge with this one.
   NodeSet unrelated() const;
@@ -75,6 +83,9 @@ class ClusterClaims final : public PeerTopic {
   std::optional<OtherCluster> oldest_that_serves() const;
   // Returns the cluster to which this member has to yield, if there is one.
   std::optional<OtherCluster> older_cluster() const;
+  // Tells whether a connected member of this cluster has its voters.
+  bool knows_voter() const;
+  bool is_serving_sibling(const Term& node) const;
   // ViewDriver describes these.
   bool expects_states() const;
   bool knows_other_cluster() const;
@@ -83,7 +94,8 @@ class ClusterClaims final : public PeerTopic {
  private:
   void send_to(ProcessContext&, const Term& node) const;
   bool is_in_ring(const Term& node) const;
-  void pass_claims_to_core();
+  bool stays_apart(const Term& node, const ClusterClaim& theirs) const;
+  void pass_claims_to_core(const std::function<NodeSet()>& removed);
   bool deters(const ClusterClaim& theirs) const;
   bool is_about_to_follow(const Term& node, const ClusterClaim& theirs) const;
   bool yields_to(const Term& node, const ClusterClaim& theirs) const;
@@ -100,6 +112,8 @@ class ClusterClaims final : public PeerTopic {
   bool has_rival_ = false;
   std::map<Term, ClusterClaim, Precedes> claims_;
   NodeSet foreign_;
+  NodeSet met_;  // Their gossip has been refused.
+  ServiceAge service_age_;
 };
 
 }  // namespace supervisorring

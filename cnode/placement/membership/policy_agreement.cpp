@@ -206,6 +206,8 @@ std::string PolicyAgreement::why_unfounded() const {
 
 Result<bool> PolicyAgreement::bootstrap(ProcessContext& context) {
   if (!settings_.ground.held_directory.empty()) return Error{why_unfounded()};
+  // The order would wait, and found a second cluster as soon as that member is out of reach.
+  if (!views_.voters().exist() && views_.knows_voter()) return false;
 
   const bool lacks_tables = stores_.database && stores_.database->session.identity().empty();
   const bool changes_policy = !settings_.uses_voters() && awaits_founding();

@@ -43,7 +43,8 @@ void ViewDriver::started(ProcessContext& context) {
   const bool awaits_successor = record_.origin == Origin::learner && record_.lineage.has_parent();
   if (began_without_data_ && !awaits_successor &&
       (record_.voters.exist() || record_.cluster != ClusterId::none)) {
-    replaced = record_;
+    // A file that was set aside may be put back, and no copy that lacks its writes replaces it.
+    if (stores_->records.set_aside().writes.epoch == Epoch::none) replaced = record_;
     record_.voters = {};
     record_.origin = copy_state == store::CopyState::empty ? Origin::fresh : Origin::learner;
     if (copy_state == store::CopyState::empty) record_.cluster = ClusterId::none;
@@ -236,6 +237,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   around.removed = removed_members();
   around.disks = disks_;
   around.disks.are_synced = stores_->records.syncs();
+  around.keeps_states = stores_->records.has_disk();
   around.stops = ring.leaving();
   around.awaits_bootstrap = !settings_.founds_itself();
   around.keeps_apart = settings_.options.bootstrap == "manual";
@@ -279,7 +281,7 @@ void ViewDriver::refresh(ProcessContext& context) {
     context.log(LogLevel::notice, "no legacy node is up, so ownership is recorded from here on");
   }
   claims_.set_empty(is_empty());
-  claims_.refresh(context);
+  claims_.refresh(context, [this] { return removed_members(); });
   stop_if_superseded(context);
   if (switches && uses_voters())
     for (const Term& node : claims_.nodes()) stores_->refresh_peer(context, node);
@@ -414,6 +416,7 @@ void ViewDriver::perform_effects(ProcessContext& context) {
     else if (const auto* persist = std::get_if<views::Persist>(&effect))
       file_.write(context, persist->record);
     else if (const auto* news = std::get_if<views::Installed>(&effect)) installed(context, *news);
+    else if (const auto* gone = std::get_if<views::Remove>(&effect)) remove(context, gone->node);
     else context.log(LogLevel::warning, std::get<views::Warn>(effect).text);
   }
 
@@ -564,15 +567,38 @@ void ViewDriver::tick(ProcessContext& context) {
   settings_.nano_ring->forget_departed(context, {gone.begin(), gone.end()});
 }
 
-std::optional<Error> ViewDriver::remove_voter(ProcessContext& context, const Term& node) {
-  if (!uses_voters() || has_older_members()) return std::nullopt;
-  if (!takes_part())
+std::optional<Error> ViewDriver::remove_by_force(ProcessContext& context, const Term& node) {
+  // A member that is up may run on another disk than the one that has its vote.
+  if (ring_.is_up(node) && (!uses_voters() || core_->refusal().empty()))
+    return Error{to_text(node) + " is up: ringnode leave --forget --name " +
+                 std::string(node.atom_name()) + " takes it out, and its children move"};
+  const bool has_votes = uses_voters() && !has_older_members();
+  if (has_votes && !takes_part())
     return Error{"this node has not joined the ring with all of its data: ask a member that has"};
+  if (const Term other = serving_behind_broken_link(); !other.is_nil())
+    return Error{to_text(other) +
+                 " still serves with a quorum: repair the link, or ask that member"};
+
+  // A minority may only be cut off, and must not bring the removal to those that have served.
+  if (!has_votes || !voters().exist() || claim().stage == ClusterClaim::Stage::serves)
+    remove(context, node);
+  if (!has_votes) return std::nullopt;
   peer_box_.put(context, [this, node](ProcessContext& own) {
     core_->remove_voter(node);
     perform(own);
   });
   return std::nullopt;
+}
+
+// The claim of a member that has gone silent lasts as long as its connection, and proves nothing.
+Term ViewDriver::serving_behind_broken_link() const {
+  for (const Term& node : ring_.hidden())
+    if (ring_.minority() && claims_.is_serving_sibling(node)) return node;
+  return {};
+}
+
+void ViewDriver::remove(ProcessContext& context, const Term& node) {
+  if (!ring_.is_up(node)) settings_.nano_ring->remove_by_force(context, node);
 }
 
 void ViewDriver::bootstrap(ProcessContext& context) {
@@ -623,6 +649,13 @@ std::int64_t ViewDriver::new_ring(const ProcessContext& context) const {
 }
 
 // ---- other clusters --------------------------------------------------------------------------
+
+Sharing ViewDriver::sharing_with(const Term& node) {
+  if (claims_.refuses_gossip(node)) return Sharing::never;
+  const PeerInfo* const peer = peers_.find(node);
+  const bool is_known = node == ring_.self() || (peer != nullptr && (peer->hello || peer->legacy));
+  return is_known || claim().cluster == ClusterId::none ? Sharing::yes : Sharing::not_yet;
+}
 
 bool ViewDriver::is_empty() const {
   const store::Header& header = stores_->records.replica().header();

@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 
+#include "cluster/gossip/membership_config.h"
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/current_view.h"
 #include "cluster/member/peer_topic.h"
@@ -127,8 +128,12 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   // Tells whether another member of this cluster is up and still serves.
   bool has_serving_sibling() const { return claims_.has_serving_sibling(); }
   bool may_merge_with(const Term& node) const { return claims_.may_merge_with(node); }
-  // Returns the up members of other clusters that will not merge with this one.
+  // Returns the members of other clusters that will not merge with this one.
   NodeSet unrelated() const { return claims_.unrelated(); }
+  bool stays_apart(const Term& node) const {
+    return foreign().contains(node) && !may_merge_with(node);
+  }
+  bool knows_voter() const { return claims_.knows_voter(); }
   ClusterId cluster_of(const Term& node) const { return claims_.cluster_of(node); }
   // This member is new, and joins neither of two clusters that stay apart.
   bool is_undecided() const { return claims_.is_undecided(); }
@@ -136,6 +141,10 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool is_superseded() const { return core_ && core_->is_superseded(); }
   // It has to hear each hello before this driver does.
   PeerTopic& claims_topic() { return claims_; }
+  ServiceAge& service_age() { return claims_.service_age(); }
+  SignsOfLife signs_of_life() { return {voters(), removed_members(), service_age().since()}; }
+  // Gossip has come from the node.
+  Sharing sharing_with(const Term& node);
   // These are for ClusterMerge.
   bool is_empty() const;
   bool holds_children() const;
@@ -159,7 +168,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   void renew(ProcessContext&) override;
   // Asks for a view that is newer than promised() and concerns the supervisor.
   void renew(ProcessContext&, const Term& supervisor);
-  std::optional<Error> remove_voter(ProcessContext&, const Term& node);
+  std::optional<Error> remove_by_force(ProcessContext&, const Term& node);
   void bootstrap(ProcessContext&);
   // The cluster is to merge with no other from now on.
   void keep_apart(ProcessContext&);
@@ -201,6 +210,8 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   void installed(ProcessContext&, const views::Installed&);
   void tell_everybody(ProcessContext&);
   void fence(ProcessContext&);
+  void remove(ProcessContext&, const Term& node);
+  Term serving_behind_broken_link() const;  // Returns [] if there is no such member.
   void forget_kept_view();
 
   bool is_apart(const Term& node) const {

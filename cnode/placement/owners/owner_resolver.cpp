@@ -157,6 +157,8 @@ void OwnerResolver::refresh_owners(SupervisorState& sup) {
 }
 
 std::shared_ptr<const Ring> OwnerResolver::ring_of(SupervisorState& sup) {
+  // Its ring may have members of either cluster, so it passes no call on.
+  if (views_.is_undecided()) return Ring::make({});
   refresh_owners(sup);
   const auto agreed = ring_.minority() ? nullptr : agreed_ring(sup);
   return agreed && !agreed->empty() ? agreed : eligible_ring(sup);

@@ -40,8 +40,8 @@ std::string Availability::why_no_view(Instant now) const {
     return too_few_voters(views_.voters(), views_.present());
   if (ring_.minority())
     return std::to_string(ring_.up().size()) + " of " + std::to_string(ring_.nodes().size()) +
-           " members are up, which is no quorum; start or reconnect the others, or use ringnode "
-           "remove --force on those that are lost for good";
+           " members are up, which is no quorum; start or reconnect the others. " +
+           kConditionOfForce + ", run ringnode remove --force for each";
   if (core == nullptr || !ring_.settled()) return why_not_joined();
   if (stores_.database && !stores_.database->lists.is_loaded())
     return "the node has not reached PostgreSQL yet";
@@ -76,7 +76,9 @@ std::string Availability::why_not(Instant now) const {
   const std::string no_view = why_no_view(now), no_writes = why_no_writes(now);
   if (no_view.empty() || !no_writes.empty()) return no_writes;
   const NodeSet& foreign = views_.foreign();
-  if (foreign.empty() || views_.is_yielding() || !views_.unrelated().empty()) return no_view;
+  if (foreign.empty() || views_.is_yielding() || views_.is_undecided() ||
+      !views_.unrelated().empty())
+    return no_view;
   return no_view + ". The other cluster, of " + to_text(to_term(foreign), 200) +
          ", lacks this node's states, so keep its data directory. The two merge once the older "
          "one has a quorum";

@@ -15,12 +15,11 @@ DiskWitness::DiskWitness(ViewDriver& views, const Stores& stores, const ViewReco
       mark_at_start_(mark_with(record)),
       cluster_at_start_(record.cluster),
       voters_at_start_(std::ssize(record.voters.current)),
+      knew_of_loss_(stores.lacks_checkpoints() || stores.has_lost_specs()),
       marks_(std::move(marks)),
       in_file_(marks_),
       marks_at_start_(marks_) {
-  // A member that knows of its loss vouches for nothing anyway.
-  if (!stores.lacks_checkpoints() && !stores.has_lost_specs())
-    for (const auto& [node, replica] : record.voters.replicas) unmet_.insert(replica);
+  for (const auto& [node, replica] : record.voters.replicas) unmet_.insert(replica);
   compare_with(marks_, std::string("its file ") + kMarksFileName);
 }
 
@@ -53,8 +52,9 @@ Result<bool> DiskWitness::on_hello(ProcessContext& /*context*/, const Term& node
     compare_with(theirs, std::string(node.atom_name()));
     // The mark of an earlier view may be that of a file which has been replaced since.
     const auto& [view, checkpoints, specs] = theirs[replica_at_start_];
-    if (view >= mark_at_start_.view && !mark_at_start_.covers({{}, checkpoints, specs}))
-      knowing_more_.insert(node);
+    if (views_.kinship_of(node) != Kinship::foreign && view >= mark_at_start_.view &&
+        !mark_at_start_.covers({{}, checkpoints, specs}))
+      knowing_more_[node] = view;
   } catch (const BadTerm& error) { return Error{std::string("marks: ") + error.what()}; }
   return true;
 }
@@ -101,19 +101,19 @@ void DiskWitness::check_first_view(ProcessContext& context) {
 
 // A witness that came in time has made this member a new replica.
 void DiskWitness::hear_late_witnesses(ProcessContext& context) {
-  if (views_.core()->record().replica != replica_at_start_) return;
+  if (views_.core()->record().replica != replica_at_start_ || knew_of_loss_) return;
   const Voters& voters = views_.voters();
-  std::erase_if(unmet_, [&](ReplicaId replica) {
-    // A member without a vote cannot be recognized, and may get the marks of this run.
-    const Term node = voters.name_of(replica);
-    if (node.is_nil()) return true;
-    if (views_.view()->find(node) == nullptr) return false;
-    if (knowing_more_.contains(node))
+  for (const auto& [node, view] : knowing_more_)
+    if (view < first_announced_ ||
+        (voters.replicas.contains(node) && unmet_.contains(voters.replicas.at(node))))
       report_loss(context,
-                  "this node has served from a data directory that had gone back in "
-                  "time, as " +
+                  "this node has served from a data directory that had gone back in time, as " +
                       std::string(node.atom_name()) + " shows");
-    return true;
+
+  // A member without a vote cannot be recognized, and may get the marks of this run.
+  std::erase_if(unmet_, [&](ReplicaId replica) {
+    const Term node = voters.name_of(replica);
+    return node.is_nil() || views_.view()->find(node) != nullptr;
   });
 }
 
@@ -125,6 +125,7 @@ void DiskWitness::report_loss(ProcessContext& context, const std::string& proof)
 
 void DiskWitness::tick(ProcessContext& context) {
   if (views_.is_active()) {
+    if (!first_announced_) first_announced_ = views_.core()->stored_record().installed;
     check_first_view(context);
     hear_late_witnesses(context);
     announce(context);

@@ -47,11 +47,14 @@ class DiskWitness final : public PeerTopic {
   const DiskMark mark_at_start_;
   const ClusterId cluster_at_start_;
   const std::ptrdiff_t voters_at_start_;
+  const bool knew_of_loss_;  // Such a member vouches for nothing anyway.
   DiskMarks marks_, in_file_;
   DiskMarks marks_at_start_;  // It is emptied in the first view.
   // These voters have been in no view with this run, so their marks are those of an earlier one.
   std::set<ReplicaId> unmet_;
-  NodeSet knowing_more_;  // Their hellos had writes of this disk that it lacked at the start.
+  // Their hellos had writes of this disk that it lacked at the start, in a mark of that view.
+  std::map<Term, ViewNumber, Precedes> knowing_more_;
+  std::optional<ViewNumber> first_announced_;  // No mark of this run has an earlier view.
   std::string loss_;
   Instant saved_at_{};
   std::map<Term, DiskMark, Precedes> told_;  // It has the connected members that keep marks.

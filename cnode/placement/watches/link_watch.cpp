@@ -51,6 +51,7 @@ Result<bool> LinkWatch::on_hello(ProcessContext& context, const Term& node, cons
 std::optional<Result<bool>> LinkWatch::handle(ProcessContext& context, const Term& node,
                                               const Term& body) {
   if (!body.is_tagged(kLinksTopic, 2)) return std::nullopt;
+  if (views_.stays_apart(node)) return Result<bool>(true);
   try {
     if (const auto answer = links_.received(node, body[1]))
       send_about_links(context, node, *answer);
@@ -93,7 +94,7 @@ void LinkWatch::tick(ProcessContext& context) {
   for (const Term& node : std::exchange(greeted_, {})) links_.heard(node);
   if (do_all_take_part()) {
     for (auto& [node, peer] : peers_.connected)
-      if (std::exchange(peer.is_heard, false)) links_.heard(node);
+      if (std::exchange(peer.is_heard, false) && !views_.stays_apart(node)) links_.heard(node);
     for (const auto& [node, message] : links_.tick(fitness(context.time().now)))
       if (views_.knows_views(node) && !unable_.contains(node))
         send_about_links(context, node, message);

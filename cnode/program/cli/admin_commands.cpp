@@ -232,7 +232,8 @@ ExitStatus remove(const AdminOptions& options, const std::string& member, Force 
     out << member << " is removed from the ring already\n";
     return ExitStatus::ok;
   }
-  if (lists("up"))
+  const bool is_up = lists("up");
+  if (is_up && force == Force::no)
     return fail({ExitStatus::usage, member + " is up: ringnode leave --forget --name " + member +
                                         " takes it out, and its children move"});
   const auto answer =
@@ -242,9 +243,14 @@ ExitStatus remove(const AdminOptions& options, const std::string& member, Force 
           : client.rpc("Elixir.NanoRing", "del_node", {Term::binary(member)}, options.timeout);
   if (!answer) return fail({ExitStatus::no_answer, answer.error()});
   if (answer->is_tagged("error", 2) && (*answer)[1].is_tagged("minority", 3))
-    return fail({ExitStatus::usage, why_not_done(*answer) + ": if a quorum is lost for good, "
-                                                            "--force removes the member anyway"});
+    return fail({ExitStatus::usage, why_not_done(*answer) +
+                                        ": only if the other machines are gone for good, and not "
+                                        "merely out of reach, remove them with --force"});
   if (!answer->is_atom("ok")) return fail({ExitStatus::usage, why_not_done(*answer)});
+  if (is_up) {
+    out << "the data that " << member << " had on its former disk is given up\n";
+    return ExitStatus::ok;
+  }
   // The voters change only with a quorum, for which more members may have to be removed.
   for (const auto until = std::chrono::steady_clock::now() + options.timeout; lists("voters");) {
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
@@ -252,7 +258,7 @@ ExitStatus remove(const AdminOptions& options, const std::string& member, Force 
     if (!status) return fail({ExitStatus::no_answer, status.error()});
     if (!lists("voters") || std::chrono::steady_clock::now() < until) continue;
     errors << "warning: " << member << " is a voter until the others have a quorum\n";
-    break;
+    return ExitStatus::ok;
   }
   out << member << " is removed from the ring; if it still runs somewhere, it ends\n";
   return ExitStatus::ok;

@@ -262,6 +262,16 @@ std::optional<Error> read_serverring_files(const DataDirectory& directory,
   return std::nullopt;
 }
 
+std::vector<std::string> superseded_folders(const std::string& directory) {
+  std::vector<std::string> folders;
+  std::error_code error;
+  for (std::filesystem::directory_iterator each(directory, error), end; each != end && !error;
+       each.increment(error))
+    if (each->path().stem() == "superseded" && each->is_directory(error))
+      folders.push_back(each->path());
+  return folders;
+}
+
 void forget_store(const DataDirectory& directory) {
   for (const char* const name : {MapFile::kName, StateFile::kName})
     for (const char* part : {"-wal", "-shm", ""}) directory.remove(std::string(name) + part);

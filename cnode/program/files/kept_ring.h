@@ -53,6 +53,8 @@ enum class KeptMaps : std::uint8_t { none, children, both };
 // `busy` is called several times a second while a file is migrated or checked.
 Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps,
                                  const std::function<void()>& busy = {});
+// Returns the folders with the data that recoveries have superseded.
+std::vector<std::string> superseded_folders(const std::string& directory);
 // When the node has left for good, and other members have its data.
 void forget_store(const DataDirectory& directory);
 

@@ -105,7 +105,8 @@ class ClientNode {
   // Only the thread uses these while it runs.
   std::vector<std::string> named_, looked_up_;
   std::string last_event_ = "no member has answered in time";
-  RemoteSupervisors remote_{[this] { return candidates(); }};
+  ClusterAffinity affinity_;
+  RemoteSupervisors remote_{[this] { return candidates(); }, &affinity_};
   Driver driver_;
   supervisorring::Node node_;
 

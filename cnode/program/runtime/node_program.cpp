@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <filesystem>
 #include <random>
 
 #include "program/files/store_change.h"
@@ -286,6 +287,10 @@ int NodeProgram::run(DataDirectory& files, std::chrono::milliseconds grace) {
   list_.reset();
   states_.reset();
   if (composition_->has_left_its_data()) forget_store(files);
+  // A member that is removed may not have been meant, so only its own command deletes these.
+  if (std::error_code kept; composition_->has_left_its_data() && composition_->is_told_to_forget())
+    for (const std::string& folder : superseded_folders(files.path()))
+      std::filesystem::remove_all(folder, kept);
   const bool returned = pool_.shut_down(grace);
   if (driver_.wait_for_children(returned ? grace : std::chrono::milliseconds(0)) && returned)
     return status;

@@ -1,11 +1,13 @@
 #include "program/runtime/resource_sampler.h"
 
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include <chrono>
 #include <condition_variable>
 #include <thread>
 
+#include "program/files/kept_ring.h"
 #include "program/system/system.h"
 
 namespace supervisorring {
@@ -32,7 +34,12 @@ void ResourceSampler::start(std::string directory, std::vector<pid_t> processes)
     std::condition_variable_any pause;
     while (!stop.stop_requested()) {
       SystemResources sample{.disk_bytes = disk_bytes_of(directory),
-                             .memory_bytes = os::container_memory()};
+                             .memory_bytes = os::container_memory(),
+                             .superseded = superseded_folders(directory)};
+      // A node that was started on a folder to read it has left its lock there.
+      std::erase_if(sample.superseded, [](const std::string& folder) {
+        return ::access((folder + "/lock").c_str(), F_OK) == 0;
+      });
       for (const pid_t process : processes)
         sample.descriptors = fuller_of(sample.descriptors, os::descriptors_of(process));
       std::unique_lock lock(latest->mutex);

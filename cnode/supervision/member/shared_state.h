@@ -58,7 +58,7 @@ struct SupervisionState {
     views.connect(stores, draining, resolver);
     draining.connect(resolver);
     faults.connect(stores);
-    topics.insert(topics.begin(), {&clocks, &views.claims_topic()});
+    topics.insert(topics.begin(), {&clocks, &views.claims_topic(), &views.service_age()});
     topics.push_back(&policy);
     topics.push_back(&bypassed);
     topics.push_back(&links);

@@ -20,6 +20,7 @@ all() ->
     [under_quorum, under_keep_all, with_postgres, the_move_to_postgres_fires_no_timer_twice,
      a_member_of_the_last_release_pauses_too, a_stored_pause_opens,
      the_stored_pause_of_a_restore_opens, a_lost_quorum_is_recovered, superseded_data_is_read,
+     empty_disks_wait_for_the_command,
      a_dead_machine_is_replaced, lost_machines_are_replaced_with_postgres,
      old_disks_start_beside_a_restored_cluster, the_timer_keeps_the_last_good_backups,
      an_upgrade_and_its_rollback_keep_the_cluster].
@@ -179,6 +180,8 @@ superseded_data_is_read(_Config) ->
     server_kit:await_owners(Survivor, pool, ["app4", "app7"]),
     ?assertEqual([3], add_to_all(Returned)),
     ?assertEqual([], [Text || {error, Text, _} <- in(Returned, fun log_lines:events/0)]),
+    OfReturned = "ringnode status --name app@10.0.0.7",
+    await_output(OfReturned, "SUPERSEDED DATA"),
 
     [Run, Backup] = runbook_kit:blocks("operate/runbook.md", "Read superseded data"),
     ["ringnode" | Words] = lists:droplast(words(Run)),
@@ -188,7 +191,24 @@ superseded_data_is_read(_Config) ->
     embedded_kit:await_ready(#{node => node_name("old")}),
     type_on_hosts(Backup),
     {0, _} = ring_cluster:command(Node, words("restore --overwrite superseded.backup pool 1")),
-    ?assertEqual([1, 3], [embedded_kit:call(Survivor, Id, get) || Id <- [1, 2]]).
+    ?assertEqual([1, 3], [embedded_kit:call(Survivor, Id, get) || Id <- [1, 2]]),
+    await_output(OfReturned, "health: ok"),
+
+    ok = in(Returned, fun() -> supervisorring:leave([forget]) end),
+    eventually(fun() -> filelib:is_dir(Folder) end, false).
+
+empty_disks_wait_for_the_command(_Config) ->
+    [Accept] = runbook_kit:blocks("operate/runbook.md", "Most voters have lost their disks"),
+    [Survivor | Lost] = production_ring(),
+    ring_cluster:kill_together(Lost),
+    [ok = file:del_dir_r(ring_cluster:data_dir(Name)) || Name <- ["app5", "app6"]],
+    [voters_kit:begin_start(Name, [Survivor], ?PRODUCTION) || Name <- ["app5", "app6"]],
+    Status = "ringnode status --name app@10.0.0.4",
+    await_output(Status, "NOT SERVING.*former disks of.*gone for good.*remove --force"),
+
+    type_on_hosts(Accept),
+    await_output(Status, "health: ok.*the voters app4\\S+ app5\\S+ app6\\S+\n"),
+    ?assertEqual([2], add_to_all(Survivor)).
 
 a_dead_machine_is_replaced(_Config) ->
     [Ready, Status, Remove] = runbook_kit:blocks("operate/runbook.md", "Replace a dead machine"),

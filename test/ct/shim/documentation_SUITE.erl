@@ -25,7 +25,7 @@ elixirs_module_has_all_functions(_Config) ->
                  {stored_page, 2}, {may_repeat, 2}, {cluster, 1}, {keep_child, 3},
                  {forget_child, 2}, {states_page, 2}, {carry_out_removal, 2},
                  {call_outcomes, 2}, {is_serving, 0}, {owners, 1},
-                 {find_id, 2}, {ask_encoded, 2}],
+                 {find_id, 2}, {ask_encoded, 2}, {stay_in_cluster, 1}],
     Renamed = #{{'handoff?', 0} => {is_handoff, 0}, {stream, 3} => {fold, 5},
                 {stream, 4} => {fold, 6}, {stored_ids, 1} => {fold_stored, 3},
                 {stored, 1} => {fold_states, 3}},

@@ -61,9 +61,10 @@ inline Action add_remove(CLI::App& command) {
   };
   const auto options = with_admin_flags<Options>(command);
   command.add_option("Member", options->member, "name@host of that member")->required();
-  command.add_flag("--force", options->by_force,
-                   "also without a quorum. Updates that only the removed members have are "
-                   "lost, and if they still run, children run twice");
+  command.add_flag(
+      "--force", options->by_force,
+      "also without a quorum, if its machine or its disk is gone for good. Updates that only "
+      "the removed members have are lost, and if they still run, children run twice");
 
   return [options] {
     return remove(options->node, options->member, Force{options->by_force}, std::cout, std::cerr);

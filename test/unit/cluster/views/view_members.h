@@ -170,6 +170,7 @@ class ViewMembers {
         EXPECT_TRUE(scope.contains(changed));
     }
   }
+  void perform(char, Member&, const views::Remove&) {}
   void perform(char, Member& m, const views::Warn& warn) { m.warnings.push_back(warn.text); }
 
   bool deliver(Link link) {

@@ -143,15 +143,65 @@ TEST(LineageFile, ThatIsCutShortOrOfAnotherVersionIsAnError) {
   EXPECT_FALSE(read_lineage_file(external_form(T("{supervisorring_lineage, 2, {9,0,0,0,[],[]}}"))));
 }
 
-TEST(ALineage, SupersedesOnlyAnAncestorThatHasGainedNoVoterSince) {
-  const Lineage lineage = read_lineage_file(kLineageVersion1).value();
+TEST(ALineage, SupersedesOnlyAnAncestorThatHasNotLivedOn) {
+  using std::chrono::seconds;
+  Lineage lineage = read_lineage_file(kLineageVersion1).value();
+  lineage.cluster = cluster_of_ring(new_ring_at(seconds(100), 0));
+  const ClusterId old{7};
   const auto voters = [](std::int64_t stamp, std::int64_t replica) {
     return Voters{.stamp = ViewNumber{stamp}, .replicas = {{atom("b@h"), ReplicaId{replica}}}};
   };
-  EXPECT_TRUE(lineage.supersedes(ClusterId{7}, voters(99, 12)));
-  EXPECT_TRUE(lineage.supersedes(ClusterId{7}, voters(3, 14)));
-  EXPECT_FALSE(lineage.supersedes(ClusterId{7}, voters(99, 14)));
-  EXPECT_FALSE(lineage.supersedes(ClusterId{8}, voters(3, 12)));
+  EXPECT_TRUE(lineage.supersedes(old, {}, {voters(99, 12)}));
+  EXPECT_TRUE(lineage.supersedes(old, {}, {voters(3, 14)}));
+  EXPECT_FALSE(lineage.supersedes(old, {}, {voters(99, 14)}));
+  EXPECT_FALSE(lineage.supersedes(ClusterId{8}, {}, {voters(3, 12)}));
+
+  EXPECT_FALSE(lineage.supersedes(old, {}, {voters(99, 12), nodes("['a@h']")}));
+  EXPECT_TRUE(lineage.supersedes(old, {}, {voters(99, 12), nodes("['c@h']")}));
+  EXPECT_FALSE(lineage.supersedes(old, {}, {voters(4, 12), {}, seconds(99)}));
+  EXPECT_TRUE(lineage.supersedes(old, {}, {voters(4, 12), {}, seconds(101)}));
+
+  const Lineage survivor{.cluster = old, .ancestors = {{lineage.cluster, {}}}};
+  EXPECT_FALSE(lineage.supersedes(old, survivor, {voters(99, 12)}));
+  EXPECT_FALSE(survivor.supersedes(lineage.cluster, lineage, {}));
+}
+
+// Five voters have restarted. Those in `disks` are up, on their own disk (+) or an empty one (-).
+Result<NextView> view_after_disaster(const std::string& disks, const char* named,
+                                     bool keeps_states = true) {
+  Voters voters{7, ViewNumber{3}, nodes("[a,b,c,d,e]")};
+  for (const Term& node : voters.current) voters.replicas[node] = ReplicaId{node.atom_name()[0]};
+  Promises promises;
+  for (std::size_t i = 0; i < disks.size(); i += 2)
+    promises[atom(disks.substr(i, 1))] =
+        disks[i + 1] == '+'
+            ? Promise{.installed = ViewNumber{3}, .voters = voters, .replica = ReplicaId{disks[i]}}
+            : Promise{.replica = ReplicaId{1'000 + disks[i]}};
+  promises.begin()->second.forced_out = nodes(named);
+  return next_view(
+      ViewNumber{20}, promises,
+      {.quorum = true, .is_founded = true, .syncs = true, .keeps_states = keeps_states});
+}
+
+TEST(AForce, HasToNameEveryVoterWhoseDiskIsMissing) {
+  EXPECT_TRUE(view_after_disaster("a+b+", "[d,e]")
+                  .error()
+                  .ends_with("gone for good, and not merely out of reach, accept the loss with "
+                             "ringnode remove --force --name a c"));
+  EXPECT_EQ(view_after_disaster("a+b+", "[c,d,e]")->succession, Succession::supersedes);
+  EXPECT_TRUE(view_after_disaster("a+b+c-", "[d,e]").error().ends_with("--name a c"));
+  EXPECT_EQ(view_after_disaster("a+b+c-", "[c,d,e]")->succession, Succession::supersedes);
+}
+
+TEST(AForce, OverrulesNobodyOnceAQuorumIsBack) {
+  EXPECT_EQ(view_after_disaster("a+b+c+", "[d,e]")->succession, Succession::continues);
+}
+
+TEST(MostVotersOnEmptyDisks, WaitForACommandUnlessTheStatesAreInMemory) {
+  EXPECT_EQ(view_after_disaster("a+b+c+d-e-", "[]")->succession, Succession::continues);
+  EXPECT_FALSE(view_after_disaster("a+b+c-d-e-", "[]"));
+  EXPECT_TRUE(view_after_disaster("a+b+c-d-e-", "[c,d,e]"));
+  EXPECT_TRUE(view_after_disaster("a+b+c-d-e-", "[]", false));
 }
 
 // The file `lineage` is written first, so a crash can leave the old id in the file `views`.

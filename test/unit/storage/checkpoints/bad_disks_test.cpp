@@ -110,10 +110,12 @@ TEST_F(BadDisks, AnOldCopyOfTheCheckpointsCountsAsLost) {
   expect_that_b_and_c_wait_for_a(3);
 }
 
-TEST_F(BadDisks, OldCopiesOnAllMembersGoOn) {
+TEST_F(BadDisks, OldCopiesOnAllMembersGoOnAfterACommand) {
   copy_c_and_go_on();
   for (const auto& name : {kA, kB, kC}) cluster.copy_checkpoints(kCopy, name);
   start({kA, kB, kC});
+  EXPECT_EQ(increment(), std::nullopt);
+  cluster.accept_loss(kA, {kA, kB, kC});
   EXPECT_EQ(increment(), 2);
   expect_report_of_loss(kA, "once had more checkpoints");
 }
@@ -143,6 +145,8 @@ TEST_F(BadDisks, FilesThatWereSetAsideAreAwaitedUntilTheOperatorGivesThemUp) {
     cluster.states_of(name).discard_set_aside();
   }
   start({kA, kC});
+  EXPECT_EQ(cluster.count(kB, "c1"), std::nullopt);
+  cluster.accept_loss(kB, {kA, kC});
   EXPECT_EQ(cluster.count(kB, "c1"), 2);
   expect_report_of_loss(kA, "once had more checkpoints");
 }

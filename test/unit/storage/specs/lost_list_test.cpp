@@ -68,6 +68,7 @@ TEST_P(ALostList, IsRepairedWhenTheOnlyGoodCopyReturns) {
   expect_all_to_wait();
   cluster.start("c@h3");
   cluster.advance(seconds(10));
+  cluster.accept_loss("c@h3", {"a@h1", "b@h2"});
   expect_all_to_serve(1);
 }
 
@@ -81,6 +82,7 @@ TEST_P(ALostList, StopsOldAndNewMembersUntilACopyIsPutBack) {
   restart({"d@h4"}, cluster.disk("d@h4").rows());
   expect_all_to_wait();
   restart({"b@h2"}, copy);
+  cluster.accept_loss("b@h2", {"a@h1", "c@h3"});
   expect_all_to_serve(1);
 }
 
@@ -88,6 +90,7 @@ TEST_P(ALostList, IsGivenUpByDeletingOneFile) {
   add_child();
   restart(cluster.running(), lost);
   restart({"c@h3"}, {});
+  cluster.accept_loss("c@h3", {"a@h1", "b@h2"});
   expect_all_to_serve(0);
 }
 

@@ -305,5 +305,6 @@ sim: setup configure-tests ## simulate SEEDS clusters of each class
 	  "--class lasting" "--class disasters" --serverring \
 	  $(foreach class,servers deploys bank durable lasting,"--class $(class) --policy unset"); \
 	do $(BUILD)/test/ringsim $$lives --seeds $(or $(SEEDS),1000) --fresh || exit 1; done
+	@$(BUILD)/test/ringsim --recoveries $(or $(DEPTH),6) --samples 2000 --fresh --jobs $(JOBS)
 
 -include test/chaos/chaos.mk

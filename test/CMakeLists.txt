@@ -63,6 +63,7 @@ set_tests_properties(ringsim_rows_of_a_candidate PROPERTIES
   FAIL_REGULAR_EXPRESSION "instance ended: shutdown: not_saved: superseded")
 add_test(NAME ringsim_durable COMMAND ringsim --class durable --seed 1 --seeds 30)
 add_test(NAME ringsim_disasters COMMAND ringsim --class disasters --seed 1 --seeds 24)
+add_test(NAME ringsim_recoveries COMMAND ringsim --recoveries 4 --samples 200)
 add_test(NAME ringsim_lasting COMMAND ringsim --class lasting --seed 1 --seeds 20)
 # The reads of a member begin to fail while another one checks its file.
 add_test(NAME ringsim_lasting_50380 COMMAND ringsim --class lasting --seed 50380)
@@ -83,7 +84,8 @@ add_test(NAME ringsim_servers_replay COMMAND ringsim --class servers --seed 2 --
 # If one is missing here, its mutant survives and the test fails.
 set(mutants_of_ring cluster/gossip/membership cluster/gossip/ring_records)
 set(mutants_of_others api/calls/call cluster/crdt/lww_set cluster/views/candidates
-  cluster/views/electorate cluster/views/next_view cluster/views/views placement/handoff/source
+  cluster/views/electorate cluster/views/next_view cluster/views/views cluster/views/lineage
+  placement/handoff/source
   placement/manager/child_manager placement/manager/holders placement/watches/disk_witness
   storage/embedded/outbox storage/interface/spliced_state supervision/timers/clock_history
   supervision/timers/member_clocks cluster/views/links storage/embedded/catch_up

@@ -4,11 +4,14 @@
 // reports. The core as it is has to pass that same life. Exit status 0: this is so for all of them.
 //
 //   ringsim_mutants [PART [SEEDS]]   the mutants with PART in their name, for so many seeds each
+//   ringsim_mutants recoveries DEPTH searches for the mutants of the recoveries anew
+//   ringsim_mutants recoveries STEPS tries that sequence on them
 #include <cstdio>
 #include <cstdlib>
 #include <string_view>
 
 #include "cluster/crdt/mutation.h"
+#include "recovery_search.h"
 #include "scenario.h"
 
 namespace supervisorring {
@@ -148,6 +151,38 @@ bool caught(const Mutant& mutant, std::uint64_t seeds) {
   return false;
 }
 
+// The search of recovery_search.h has found these sequences.
+struct RecoveryMutant {
+  Mutation mutation;
+  const char *name, *rule, *steps;
+};
+constexpr const char* kForcedMinority = "cut:ab,cut:ac,force:ab,force:ac,heal:ab,heal:ac";
+const RecoveryMutant kRecoveryMutants[] = {
+    {Mutation::force_of_one, "recoveries: one name overrules all", "stale",
+     "cut:ab,cut:ac,force:ab"},
+    {Mutation::lost_disks_go_on, "recoveries: empty disks go on", "stale",
+     "kill:a,kill:b,kill:c,start:a,empty:b,empty:c"},
+    {Mutation::never_lives_on, "recoveries: a serving ring yields", "superseded", kForcedMinority},
+    {Mutation::shared_gossip, "recoveries: removals cross over", "apart", kForcedMinority},
+    {Mutation::merge_unrelated, "recoveries: all clusters merge", "apart", kForcedMinority},
+    {Mutation::same_cluster, "recoveries: force draws no new id", "stale",
+     "kill:b,kill:c,force:ab,force:ac,cut:ab,cut:ac,start:b,start:c,heal:ab,heal:ac"},
+    {Mutation::no_quorum, "recoveries: a minority serves", "stale", "cut:ac,kill:b"},
+};
+
+bool caught(const RecoveryMutant& mutant, std::size_t depth) {
+  current_mutation = mutant.mutation;
+  std::printf("%s:\n", mutant.name);
+  if (depth > 0) return !search_recoveries({.depth = depth, .jobs = 2});
+
+  const RecoverySteps steps = read_recovery_steps(mutant.steps).value();
+  const std::string failure = replay_recovery(steps).value_or("nothing");
+  current_mutation = Mutation::none;
+  const bool is_caught = failure.starts_with(mutant.rule) && !replay_recovery(steps);
+  std::printf("  %s %s\n", is_caught ? "caught by" : "FAILED: the judge reports", failure.c_str());
+  return is_caught;
+}
+
 }  // namespace
 
 int main(int count, char** arguments) {
@@ -158,6 +193,11 @@ int main(int count, char** arguments) {
     if (std::string_view(mutant.name).find(part) == std::string_view::npos) continue;
     good = caught(mutant, seeds) && good;
     std::fflush(stdout);
+  }
+  for (RecoveryMutant mutant : kRecoveryMutants) {
+    if (std::string_view(mutant.name).find(part) == std::string_view::npos) continue;
+    if (count > 2 && seeds == 0) mutant.steps = arguments[2];
+    good = caught(mutant, count > 2 ? seeds : 0) && good;
   }
   return good ? 0 : 1;
 }

@@ -11,6 +11,9 @@
 //   ringsim --membership [--kills K] [--cut C] [--loss L]
 //                                        membership cores alone (sim_membership.h)
 //   ringsim --serverring                 GenServerrings (sim_serverring.h)
+//   ringsim --recoveries DEPTH [--samples N]
+//                                        all sequences of an operator's steps (recovery_search.h)
+//   ringsim --recovery STEPS             one of them
 //   ringsim --convergence N,N,... [--plot FILE]
 //                                        a table by cluster size (convergence.h)
 //
@@ -27,6 +30,7 @@
 
 #include "convergence.h"
 #include "forked.h"
+#include "recovery_search.h"
 #include "scenario.h"
 #include "sim_membership.h"
 #include "sim_serverring.h"
@@ -45,6 +49,8 @@ struct Options {
   std::optional<std::uint64_t> kills, cut, loss;  // of --membership
   bool split = false, fresh = false, twice = false, trace = false, membership = false;
   bool serverring = false;
+  std::size_t recoveries = 0, samples = 0;
+  std::optional<RecoverySteps> recovery;
 };
 
 constexpr int kFormedFrom = 150;  // great clusters do not join one by one: it would take too long
@@ -75,7 +81,8 @@ std::string text(const char* format, Values... values) {
       "[--fresh] "
       "[--twice] "
       "[--jobs J] [--trace] [--membership [--kills K] [--cut C] [--loss L]] [--serverring] "
-      "[--convergence N,N,... [--plot FILE]]\n",
+      "[--recoveries DEPTH [--samples N]] [--recovery STEPS] [--convergence N,N,... [--plot "
+      "FILE]]\n",
       stderr);
   std::exit(2);
 }
@@ -106,7 +113,12 @@ Options read(int count, char** arguments) {
     else if (word == "--jobs") options.jobs = number();
     else if (word == "--membership") options.membership = true;
     else if (word == "--serverring") options.serverring = true;
-    else if (word == "--kills") options.kills = number();
+    else if (word == "--recoveries") options.recoveries = number();
+    else if (word == "--samples") options.samples = number();
+    else if (word == "--recovery") {
+      options.recovery = read_recovery_steps(value());
+      if (!options.recovery) usage();
+    } else if (word == "--kills") options.kills = number();
     else if (word == "--cut") options.cut = number();
     else if (word == "--loss") options.loss = number();
     else if (word == "--convergence") {
@@ -466,11 +478,24 @@ int print_convergence(const Options& options) {
   return std::fclose(file) == 0 ? 0 : 1;
 }
 
+int judge_recoveries(const Options& options) {
+  const std::uint64_t seed = options.fresh ? std::random_device()() : options.seed;
+  if (!options.recovery)
+    return search_recoveries({options.recoveries, options.samples, seed, options.jobs}) ? 0 : 1;
+
+  Recovery::Trace trace;
+  if (options.trace) trace = [](const std::string& line) { std::puts(line.c_str()); };
+  const auto failure = replay_recovery(*options.recovery, trace);
+  std::puts(failure ? ("FAILED: " + *failure).c_str() : "passed");
+  return failure ? 1 : 0;
+}
+
 }  // namespace
 
 int main(int count, char** arguments) {
   const Options options = read(count, arguments);
   if (!options.convergence.empty()) return print_convergence(options);
+  if (options.recoveries > 0 || options.recovery) return judge_recoveries(options);
   std::signal(SIGABRT, tell_abort);
   std::vector<std::uint64_t> seeds;
   for (std::uint64_t i = 0; i < options.seeds; ++i) seeds.push_back(options.seed + i);

@@ -89,7 +89,8 @@ set(mutants_of_others api/calls/call cluster/crdt/lww_set cluster/views/candidat
   placement/manager/child_manager placement/manager/holders placement/watches/disk_witness
   storage/embedded/outbox storage/interface/spliced_state supervision/timers/clock_history
   supervision/timers/member_clocks cluster/views/links storage/embedded/catch_up
-  storage/embedded/replica placement/manager/child_handoffs placement/membership/cluster_claims)
+  storage/embedded/replica placement/manager/child_handoffs placement/membership/cluster_claims
+  placement/watches/read_lease)
 add_executable(ringsim_mutants)
 foreach(group mutants_of_ring mutants_of_others)
   list(TRANSFORM ${group} REPLACE ".+" "${PROJECT_SOURCE_DIR}/cnode/\\0.cpp")

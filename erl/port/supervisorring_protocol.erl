@@ -70,6 +70,7 @@
       | {connect, node()} | {hide, boolean()} | {relay, WorkerPort :: pid(), Event :: binary()}
       | {keep, supervisorring_recovery:key(), term()} | {unkeep, supervisorring_recovery:key()}
       | {time, CorrectionMs :: integer(), DoubtMs :: non_neg_integer()}
+      | {read_lease, EndUs :: integer()}
       | {answer, reference(), {ok | again | exit | error | throw, term()}}
       | {log, logger:level(), Text :: binary(), logger:metadata()}.
 

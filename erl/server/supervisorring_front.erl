@@ -212,8 +212,12 @@ debug(Message, #server{debug = Debug, child = Child} = Server) ->
     Print = fun(Device, {in, In}, Name) -> io:format(Device, "*DBG* ~tp got ~tp~n", [Name, In]) end,
     Server#server{debug = sys:handle_debug(Debug, Print, Child, {in, Message})}.
 
-take({'$gen_call', {_, _} = From, Request}, #server{ledger = Before} = Server) ->
+take({'$gen_call', {_, _} = From, Request}, #server{ledger = Last} = Server) ->
     Now = wall_ms(),
+    Before = case supervisorring_host:has_read_lease(Server#server.host) of
+                 true -> Last;
+                 false -> supervisorring_ledger:confirm(Last)
+             end,
     {_Callers, Call} = supervisorring_envelope:unwrap(Request),
     {Verdict, Ledger} = supervisorring_ledger:admit(From, Call, Now, Before),
     Admitted = Server#server{ledger = Ledger},

@@ -9,7 +9,7 @@
 
 -export([ring/1, test/4, child/1, callers/1, note_own_cast/2, note_job/2, count_step/1]).
 -export([restore/2, read_rows/2, begin_commit/3, commit_result/2]).
--export([is_candidate/1, notify/3, timer_ms/1]).
+-export([is_candidate/1, has_read_lease/1, notify/3, timer_ms/1]).
 
 -record(ring, {child :: supervisorring:child_name()}).
 -record(test, {child :: supervisorring:child_name(),
@@ -100,6 +100,10 @@ is_candidate(#ring{}) ->
     end;
 is_candidate(#test{}) ->
     false.
+
+-spec has_read_lease(host()) -> boolean().
+has_read_lease(#ring{}) -> supervisorring_read_lease:is_held();
+has_read_lease(#test{}) -> true.
 
 %% Sends a message to the supervisor.
 -spec notify(server_load | passivate | activate_after, Value :: term(), host()) -> ok.

@@ -21,7 +21,7 @@
 -include("../supervisorring.hrl").
 -include("supervisorring_requests.hrl").
 
--export([load/1, snapshot/1, admit/4, activated/3, step/3, step/4, answer/3, forget/2]).
+-export([load/1, snapshot/1, confirm/1, admit/4, activated/3, step/3, step/4, answer/3, forget/2]).
 -export([take_write/2, written/2, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
 -export([post/3, hold/3, serve_dispatcher/4, roll_back/1, save_erasures/2]).
 -export([inner_call/3, inner_reply/2, deferred/1, has_deferred/1, is_blank/1, holds_posts/1]).
@@ -140,6 +140,16 @@ has_state(#ledger{is_stored = IsStored, unsaved = Unsaved, is_deleted = IsDelete
     (IsStored orelse Unsaved =:= change) andalso not IsDeleted.
 
 %% Calls
+
+%% Causes a write, which shows that this instance is still the holder, and for which the next reply
+%% waits. A record that exists only for that or for its entries is marked, and erased after them.
+-spec confirm(ledger()) -> ledger().
+confirm(#ledger{unsaved = nothing, is_stored = false} = Ledger) ->
+    Ledger#ledger{unsaved = change, is_deleted = true, is_blank = true};
+confirm(#ledger{unsaved = nothing} = Ledger) ->
+    Ledger#ledger{unsaved = change};
+confirm(Ledger) ->
+    Ledger.
 
 %% Only a new call is to be run. `reuse' is a retry whose idempotency key had another request,
 %% and `failed_before' one that gets the saved failure of its key.

@@ -92,6 +92,7 @@ class BeamServer : public BeamChild {
     const Term& request = call.request;
     if (request.is_atom("$last_use")) return context.reply(from, atom("busy"));
     if (!call.is_from_dispatcher()) used_at_ = context.time().now;
+    if (context.time().now >= context.read_lease_end()) ledger_.confirm();
     if (ledger_.admit(from, call, wall(context)) != Admission::fresh) return;
     if (call.is_from_dispatcher()) return serve_dispatcher(context, from, request);
     const Term reply = state_.handle(request);

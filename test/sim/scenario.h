@@ -146,6 +146,7 @@ class Scenario {
   void increments();
   void burst_of_increments();
   void increment(const std::string& by, const std::string& id);
+  void read_count(const std::string& by, const std::string& id);
   void ask_epoch(const std::string& by, const std::string& id);
   void heard_of_loss(const LogLine& line);
   void check_drop(const LogLine& line);

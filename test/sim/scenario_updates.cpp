@@ -58,6 +58,8 @@ void Scenario::increment(const std::string& by, const std::string& id) {
   ++ledger_->counters[id].asked;
   if (options_.bank != Bank::none && !called_ids_.empty() && !is_plain_server(id))
     spend_voucher(by, number);
+  const bool may_lose = options_.disasters || (options_.disk_faults && !options_.sync);
+  if (options_.servers && options_.quorum && !may_lose) read_count(by, id);
   const Term request =
       options_.legacy > 0 ? atom("increment") : tuple(atom("increment"), integer(number));
   const auto answered = [this, id, number](ProcessContext&, const CallResult& result) {
@@ -83,6 +85,20 @@ void Scenario::increment(const std::string& by, const std::string& id) {
     if (options_.servers && options_.seed % 4 == 2 && number % 8 == 0)
       SimCluster::call_by_id(context, id, tuple(atom("reply_after"), integer(number * 997 % 4'000)),
                              [](ProcessContext&, const CallResult&) {});
+  });
+}
+
+// A server answers no read with less than was acknowledged before.
+void Scenario::read_count(const std::string& by, const std::string& id) {
+  cluster_.network().run(by, [=, this](ProcessContext& context) {
+    const std::set<std::int64_t>& counts = ledger_->counters[id].counts;
+    const std::int64_t least = counts.empty() ? 0 : *counts.rbegin();
+    SimCluster::call_by_id(
+        context, id, atom("count"), [=, this](ProcessContext&, const CallResult& read) {
+          if (read.ok && read.value.as_int64().value_or(least) < least)
+            fail("reads", short_name(by) + " has read " + to_text(read.value) + " of " + id +
+                              " after " + std::to_string(least) + " was acknowledged");
+        });
   });
 }
 

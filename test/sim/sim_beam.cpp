@@ -240,6 +240,12 @@ class BeamPort : public Process {
     context.ring_time()->set_doubt(std::chrono::milliseconds(order[2].to_int64()));
   }
 
+  static void set_read_lease(ProcessContext& context, const Term& order) {
+    const auto left = std::chrono::microseconds(order[1].to_int64()) - context.time().wall;
+    const std::chrono::microseconds longest = std::chrono::hours(1'000);
+    context.read_lease_end() = context.time().now + std::min(left, longest);
+  }
+
   void perform(ProcessContext& context, const Term& order) {
     static const std::set<std::string_view> kIgnored{
         "heartbeat", "ready",         "ring",          "owners",       "notify",
@@ -250,6 +256,7 @@ class BeamPort : public Process {
       return;
     if (what == "keep") shim_->kept.insert_or_assign(order[1], order[2]);
     else if (what == "time") set_time(context, order);
+    else if (what == "read_lease") set_read_lease(context, order);
     else if (what == "unkeep") shim_->kept.erase(order[1]);
     else if (what == "answer") context.reply(end_request(order[1]), order[2]);
     else if (what == "acks") shim_->acks = false;

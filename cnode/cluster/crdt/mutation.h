@@ -45,6 +45,7 @@ enum class Mutation {
   force_of_one,      // a force that names one voter overrules all
   never_lives_on,    // a cluster that has served throughout is superseded
   shared_gossip,     // clusters that stay apart exchange gossip
+  no_read_lease,     // a server answers from memory for as long as it runs
 };
 
 #ifdef SUPERVISORRING_MUTANTS

@@ -45,6 +45,8 @@ class Host {
   // The values are those of otp/node/ring_time.h.
   virtual void time_is(std::chrono::microseconds /*correction*/,
                        std::chrono::microseconds /*doubt*/) {}
+  // See placement/watches/read_lease.h.
+  virtual void read_lease_is(Time /*now*/, Instant /*end*/) {}
   // `details` is the metadata of the telemetry event.
   virtual void dead_letter(const Term& /*details*/) {}
   // Without a delay the child is quarantined.

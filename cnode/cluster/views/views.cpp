@@ -243,8 +243,22 @@ void Views::ask_for_view() {
   send(leader(), tuple(atom("renew"), to_term(std::max(promised_, floor()))));
 }
 
+bool Views::may_grant_lease(const Term& node, ViewNumber its_view) const {
+  const View::Member* const member = view() ? view_->find(node) : nullptr;
+  return member != nullptr && member->since <= its_view && promised_members_.contains(node) &&
+         candidates_.nodes().contains(node);
+}
+
+// A member that has said goodbye, or yields to another cluster, has given up its lease.
+bool Views::breaks_lease(const NodeSet& members) const {
+  return std::ranges::any_of(around_.lease_holders, [&](const Term& node) {
+    return !members.contains(node) && around_.reachable.contains(node) &&
+           !candidates_.has_departed(node);
+  });
+}
+
 void Views::answer_prepare() {
-  if (!prepare_) return;
+  if (!prepare_ || breaks_lease(prepare_->members)) return;
   const NodeSet &members = prepare_->members, &alive = candidates_.nodes();
   const auto is_known = [&](const Term& node) {
     return node == self_ || (alive.contains(node) && around_.reachable.contains(node));
@@ -263,7 +277,7 @@ void Views::answer_prepare() {
   if (unsent_promise_ && unsent_promise_->node == prepare.leader && prepare.number == promised_)
     return;
   if (prepare.number <= taken) return send(prepare.leader, tuple(atom("renew"), to_term(taken)));
-  promise(prepare.number);
+  promise(prepare.number, prepare.members);
   const bool may_amend = has_members(prepare.members) && view_->number == prepare.known;
   Promise given = own_promise(prepare.known, may_amend ? amendments_.pending() : kAllSupervisors);
   if (!quorum_) given.replica = ReplicaId::none;
@@ -275,8 +289,9 @@ void Views::answer_prepare() {
     send(prepare.leader, tuple(atom("offer"), number, body));
 }
 
-void Views::promise(ViewNumber number) {
+void Views::promise(ViewNumber number, const NodeSet& members) {
   promised_ = number;
+  promised_members_ = members;
   outdated_ = is_promise_void_ = false;
   asked_ = Term();
   ticks_waited_ = 0;
@@ -519,7 +534,8 @@ void Views::handle_promise(const Term& node, ViewNumber number, Promise promise,
 void Views::conclude() {
   // The leader's own promise is the missing one.
   if (!proposal_ || proposal_->refused ||
-      proposal_->promises.size() + 1 < proposal_->members.size())
+      proposal_->promises.size() + 1 < proposal_->members.size() ||
+      breaks_lease(proposal_->members))
     return;
   Promises& promises = proposal_->promises;
   promises.insert_or_assign(self_, own_promise(ViewNumber::none, kAllSupervisors));
@@ -533,7 +549,7 @@ void Views::conclude() {
   if (stored_.reserved >= proposal_->number || may_skip_disk()) proposal_->reserved.insert(self_);
   proposal_->awaits_disks = next && !are_enough_disks(proposal_->reserved, next->view);
   if (proposal_->awaits_disks) return;
-  promise(proposal_->number);
+  promise(proposal_->number, proposal_->members);
   if (!next) {
     // The proposal stays, so that the same members are not asked again at once.
     proposal_->refused = true;

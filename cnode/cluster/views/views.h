@@ -12,7 +12,8 @@
 //   - A member installs views in the order of their numbers, and only the one that it last
 //     promised. The disks of a quorum reserve a view's number before it is installed, and have
 //     the view before it is active.
-//   - A member promises only if it does not count any member as alive that the view would drop.
+//   - A member promises only if the view would drop no member that it counts as alive, or that has
+//     a read lease from it.
 //   - A member that installs a view tells those outside it before it acknowledges anything else.
 //     So under `quorum`, a member outside the latest view gets no write acknowledged.
 //   - A change of the voters ends only when a quorum of them has synced all earlier writes.
@@ -95,6 +96,7 @@ struct Surroundings {
   Disks disks;
   bool keeps_states = true;  // see ViewRules
   NodeSet hidden;            // These are no candidates, even if they answer probes (links.h).
+  NodeSet lease_holders;     // This member has granted them a read lease, which still runs.
 };
 
 // What is particular to this start of the member.
@@ -204,6 +206,8 @@ class Views {
   bool is_stable() const { return phase_ == Phase::active && !wants_view(); }
   // Returns why the last proposal did not become a view, or "" if it did.
   const std::string& refusal() const { return refusal_; }
+  // Tells whether the node has been in every view since that one, and is to be in the next.
+  bool may_grant_lease(const Term& node, ViewNumber its_view) const;
   ClusterClaim claim() const;
   bool is_superseded() const { return quorum_ && record_.is_superseded(); }
   BrokenInvariant check_invariants() const;
@@ -239,8 +243,9 @@ class Views {
   void outdate();
   void advance();
   bool has_members(const NodeSet&) const;
+  bool breaks_lease(const NodeSet& members) const;
   void answer_prepare();
-  void promise(ViewNumber);
+  void promise(ViewNumber, const NodeSet& members);
   Promise own_promise(ViewNumber leader_knows, const ViewScope&) const;
   void reserve(ViewNumber);
   void persist();
@@ -287,6 +292,7 @@ class Views {
   std::optional<View> view_;
   Amendments amendments_;
   ViewNumber promised_;
+  NodeSet promised_members_;
   ViewNumber highest_;                      // of all numbers that this member has heard of
   ViewNumber complete_ = ViewNumber::none;  // see Promise
   std::map<Term, Confirmation, Precedes> confirmed_;  // the last one of each member

@@ -44,6 +44,7 @@ void ProcessContext::answer(const Term& from, const CallResult& result) {
 const Term& Context::node_name() const { return kernel_.identity.node(); }
 Time Context::time() const { return kernel_.time; }
 const std::shared_ptr<RingTime>& Context::ring_time() const { return kernel_.ring_time; }
+Instant& Context::read_lease_end() { return kernel_.read_lease_end; }
 std::uint64_t Context::random() { return kernel_.random(); }
 
 void Context::send(const Term& to, const Term& message) {

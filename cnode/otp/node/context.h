@@ -15,6 +15,7 @@ class Context final : public ProcessContext {
   const Term& node_name() const override;
   Time time() const override;
   const std::shared_ptr<RingTime>& ring_time() const override;
+  Instant& read_lease_end() override;
   std::uint64_t random() override;
 
   void send(const Term& to, const Term& message) override;

@@ -44,6 +44,7 @@ class Kernel {
   Identity identity;
   Time time{};
   std::shared_ptr<RingTime> ring_time = std::make_shared<RingTime>();
+  Instant read_lease_end = Instant::max();
   Effects effects;  // of this step; the connections still hold their output
   ProcessTable processes;
   RunQueue queue;

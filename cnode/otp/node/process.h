@@ -83,6 +83,8 @@ class ProcessContext {
   virtual const Term& node_name() const = 0;  // own node, an atom
   virtual Time time() const = 0;
   virtual const std::shared_ptr<RingTime>& ring_time() const = 0;
+  // The servers of this node may answer from memory until then.
+  virtual Instant& read_lease_end() = 0;
   virtual std::uint64_t random() = 0;
 
   // ---- messages ---------------------------------------------------------------------------------

@@ -26,6 +26,7 @@ class Endings {
   void remove_entry(const Term& id);
   void stopped(const Term& id);
   bool is_deposed(const Term& id) const { return deposed_.contains(id); }
+  bool has_deposed() const { return !deposed_.empty(); }
 
   // ---- idle servers -----------------------------------------------------------------------------
   // Does nothing to an instance that is being handed off or deposed.

@@ -219,6 +219,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   for (const Term& node : copying_) around.up.erase(node);
   std::erase_if(around.up, [this](const Term& node) { return is_apart(node); });
   around.hidden.insert(ring.hidden().begin(), ring.hidden().end());
+  around.lease_holders = lease_holders_;
   around.nodes = founders_.empty() ? NodeSet(ring.nodes().begin(), ring.nodes().end()) : founders_;
   for (const auto& [node, incarnation] : incarnations_)
     if (!is_apart(node)) around.reachable.insert(node);

@@ -84,6 +84,8 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool leaves_for_good() const;
   // Counts the times at which a view has passed without this member.
   std::uint64_t times_fenced() const { return times_fenced_; }
+  // They have a read lease from this member. A change counts from the next refresh() on.
+  NodeSet& lease_holders() { return lease_holders_; }
   bool has_older_members() const override { return legacy_.any(); }
   // Tells the runs of a member's program apart. It is [] unless that member is connected.
   Term incarnation_of(const Term& node) const;
@@ -245,7 +247,8 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   Term incarnation_;
   LegacyDetector::Incarnations incarnations_;
   NodeSet copying_;  // this member among them, if it has said so
-  NodeSet apart_;    // the up members with another store or release
+  NodeSet lease_holders_;
+  NodeSet apart_;  // the up members with another store or release
   LegacyDetector legacy_{ring_, peers_};
   ClusterClaims claims_{ring_, settings_, legacy_};
   Departures departures_;

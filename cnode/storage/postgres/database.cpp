@@ -54,14 +54,16 @@ void Database::handle_event(ProcessContext& context, postgres::Purpose purpose,
   if (purpose == postgres::Purpose::scans) return scans.handle(context, event);
   if (purpose == postgres::Purpose::backup) return backup.handle(context, event);
   const bool was_named = !session.identity().empty(), was_loaded = lists.is_loaded();
+  const bool was_out = session.outage().has_value();
   session.handle(context, event);
   if (!was_named && !session.identity().empty()) {
     context.persist(postgres::kIdentityFileName,
                     postgres::write_identity_file({options_.location, session.identity()}));
     context.send(kPeerName, atom("$announce"));
   }
-  // The peer process then looks whether this member can take part in a view.
-  if (was_loaded != lists.is_loaded()) peer_box_.notify(context, MemberEvent::spec_store_changed);
+  // The peer process then looks whether this member can take part in a view, and has a read lease.
+  if (was_loaded != lists.is_loaded() || was_out != session.outage().has_value())
+    peer_box_.notify(context, MemberEvent::spec_store_changed);
 }
 
 void Database::tick(ProcessContext& context) {

@@ -581,6 +581,18 @@ void PostgresStore::doubt_claims() {
     }
 }
 
+bool PostgresStore::doubts_any_claim() const {
+  const auto is_doubted = [](const auto& each) {
+    const Phase phase = each.second.phase;
+    return phase == Phase::doubted || phase == Phase::renewing || phase == Phase::lost;
+  };
+  auto found = holdings_.find(last_doubted_);
+  if (found == holdings_.end() || !is_doubted(*found))
+    found = std::ranges::find_if(holdings_, is_doubted);
+  if (found != holdings_.end()) last_doubted_ = found->first;
+  return found != holdings_.end();
+}
+
 void PostgresStore::give_up(ProcessContext& context, Which which,
                             const std::function<bool(const Term&)>& is_chosen) {
   for (const Term& supervisor : tables_.supervisors()) {

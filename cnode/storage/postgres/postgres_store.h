@@ -55,6 +55,8 @@ class PostgresStore final : public Store {
   void inherit(ProcessContext&);
   // The lease has lapsed, so any claim may have been taken.
   void doubt_claims();
+  // Tells whether an instance here has a claim that may have been taken.
+  bool doubts_any_claim() const;
   // Terminates instances of the chosen supervisors, whose claims are void or free for others.
   enum class Which : bool { saved, all };
   void give_up(ProcessContext&, Which, const std::function<bool(const Term& supervisor)>&);
@@ -186,6 +188,7 @@ class PostgresStore final : public Store {
   std::unordered_map<Term, Instant>
       to_review_;  // claims that are to be renewed or released, and when
   std::vector<Contended> contended_;
+  mutable Term last_doubted_;  // It saves doubts_any_claim() most searches.
   std::uint64_t serials_ = 0;
   DamagedRows damaged_;
 };

@@ -98,7 +98,8 @@ class Session {
   // The tables have been missing for a while, and the listener forbids creating them.
   bool lacks_tables() const { return misses_ > kQuietMisses; }
   bool is_pooled() const { return is_pooled_; }
-  bool has_lease(Instant now) const { return now - renewed_ < kLease; }
+  Instant lease_end() const { return renewed_ + kLease; }
+  bool has_lease(Instant now) const { return now < lease_end(); }
   // False: this member has been out of touch lately, so others may have been, too.
   bool may_take_over(Instant now) const;
   // The nodes that had a lease at the last renewal, this one included.

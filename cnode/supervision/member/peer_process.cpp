@@ -76,6 +76,7 @@ void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
   if (is_news && parts_.policy.refresh(context)) handle_announce(context);
   if (is_news) parts_.views.refresh(context);
   else parts_.views.check_replicas(context);
+  if (is_news || message[2].is_tagged("views", 2)) parts_.read_lease.refresh(context);
 }
 
 // ---- nodes ----------------------------------------------------------------------------------

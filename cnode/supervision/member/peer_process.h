@@ -28,6 +28,7 @@
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
 #include "placement/owners/weights.h"
+#include "placement/watches/read_lease.h"
 #include "storage/stores.h"
 #include "supervision/member/process_factory.h"
 #include "worker/child/native_process.h"
@@ -59,6 +60,7 @@ class PeerProcess : public Process {
     NativeRuntime& native;
     PostBox& peer_box;
     const std::vector<PeerTopic*>& topics;
+    ReadLease& read_lease;
     ProcessFactory& processes;
   };
   explicit PeerProcess(const Parts& parts) : parts_(parts) {}

@@ -31,6 +31,7 @@
 #include "placement/owners/weights.h"
 #include "placement/watches/availability.h"
 #include "placement/watches/database_watch.h"
+#include "placement/watches/read_lease.h"
 #include "storage/interface/dropped_states.h"
 #include "storage/stores.h"
 #include "supervision/member/leave_state.h"
@@ -62,6 +63,7 @@ struct SupervisionState {
     topics.push_back(&policy);
     topics.push_back(&bypassed);
     topics.push_back(&links);
+    topics.push_back(&read_lease);
     topics.push_back(&dispatcher);
     topics.push_back(&dispatcher.census());
     if (!stores.database) return;
@@ -96,6 +98,7 @@ struct SupervisionState {
   PolicyAgreement policy{settings, peers, peer_box, views, stores, supervisors};
   BypassedOwners bypassed{settings, supervisors};
   LinkWatch links{settings, peers, views, stores};
+  ReadLease read_lease{settings, peers, views, stores, supervisors};
   Availability availability{ring, views, policy, connected, stores, links};
   // They are not owned. A member has to hear of the views before it hears of the maps.
   std::vector<PeerTopic*> topics{&electorate,     &views,  &draining,  &weights, &stores.lists,

@@ -111,10 +111,10 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
     const SuperSup::Parts super_sup{all.ring,        all.settings, all.peers,
                                     all.supervisors, all.views,    all.resolver,
                                     all.stores,      all.dropped,  all.leave};
-    const PeerProcess::Parts peer{all.ring,     all.settings,  all.peers,    all.supervisors,
-                                  all.views,    all.policy,    all.resolver, all.draining,
-                                  all.weights,  all.connected, all.stores,   all.native,
-                                  all.peer_box, all.topics,    *this};
+    const PeerProcess::Parts peer{all.ring,     all.settings,  all.peers,      all.supervisors,
+                                  all.views,    all.policy,    all.resolver,   all.draining,
+                                  all.weights,  all.connected, all.stores,     all.native,
+                                  all.peer_box, all.topics,    all.read_lease, *this};
     spawn(std::make_unique<SuperSup>(super_sup), kSuperSupName, TrapExit::no);
     spawn(std::make_unique<PeerProcess>(peer), kPeerName, TrapExit::no);
     if (state_->settings.host->kind() == MemberKind::beam) return;

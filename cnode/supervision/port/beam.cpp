@@ -29,6 +29,13 @@ void Beam::time_is(std::chrono::microseconds correction, std::chrono::microsecon
   if (workers != nullptr) workers->time_is(correction, doubt);
 }
 
+// The BEAM has another steady clock, so it is told the time of day at which the lease ends.
+void Beam::read_lease_is(Time now, Instant end) {
+  const auto left = std::chrono::floor<std::chrono::microseconds>(std::max(end, now.now) - now.now);
+  order(tuple(atom("read_lease"), integer((now.wall + left).count())));
+  if (workers != nullptr) workers->read_lease_is(end);
+}
+
 std::vector<Term::Pair> Beam::kept_for(const char* kind, const Term& supervisor) const {
   std::vector<Term::Pair> found;
   for (const auto& [key, value] : kept_)

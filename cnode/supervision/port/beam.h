@@ -77,6 +77,7 @@ class Beam : public Host, public HostFactory {
     order(tuple(atom("state_dropped"), supervisor, id, binary(cause)));
   }
   void time_is(std::chrono::microseconds correction, std::chrono::microseconds doubt) override;
+  void read_lease_is(Time now, Instant end) override;
   void dead_letter(const Term& details) override { order(tuple(atom("dead_letter"), details)); }
   void child_failed(const Term& supervisor, const Term& id, const Term& reason,
                     std::optional<Duration> delay) override {

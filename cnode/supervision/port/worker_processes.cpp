@@ -174,6 +174,7 @@ void WorkerProcesses::handle_up(ProcessContext& context, const Term& details) {
   send(fresh.port, tuple(atom("hello"), runtime_.impl().control, Term::map(known_stacks_)));
   const RingTime& time = *context.ring_time();
   if (time.is_permanent()) time_is(time.at(context.time()) - context.time().wall, time.doubt());
+  read_lease_is(context.read_lease_end());
 
   if (fresh.key.is_nil()) take_classes(context, details);
   retry_starts(context);
@@ -347,6 +348,13 @@ void WorkerProcesses::time_is(std::chrono::microseconds correction,
   for (const auto& [key, each] : groups_)
     if (each.port.is_pid())
       send(each.port, tuple(atom("time"), integer(correction.count()), integer(doubt.count())));
+}
+
+// The processes of one machine have the same steady clock.
+void WorkerProcesses::read_lease_is(Instant end) {
+  for (const auto& [key, each] : groups_)
+    if (each.port.is_pid())
+      send(each.port, tuple(atom("read_lease"), integer(end.time_since_epoch().count())));
 }
 
 Term WorkerProcesses::status() const {

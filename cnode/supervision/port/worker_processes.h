@@ -48,6 +48,7 @@ class WorkerProcesses final : public RemoteWorkers {
   // Returns false unless the input is about a worker process.
   bool handle_input(ProcessContext&, const Term& input);
   void time_is(std::chrono::microseconds correction, std::chrono::microseconds doubt);
+  void read_lease_is(Instant end);
   // Replaces all processes. `done` gets ok or {error, Text} when the new shared one has loaded.
   void reload(ProcessContext&, RpcDone done);
   // Returns #{loading => boolean(), error => binary(), crashes => integer(), os_pids => [Pid]},

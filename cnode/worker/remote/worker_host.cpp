@@ -91,6 +91,8 @@ void WorkerHost::handle_input(ProcessContext& context, const Term& input) {
   if (input.is_tagged("hello", 3)) {
     runtime_.impl().control = input[1];
     known_stacks_ = input[2];
+  } else if (input.is_tagged("read_lease", 2)) {
+    context.read_lease_end() = Instant(Duration(input[1].to_int64()));
   } else if (input.is_tagged("time", 3)) {
     // The doubt comes first, so that no reader prunes by a new time without it.
     context.ring_time()->set_doubt(RingTime::Micros(input[2].to_int64()));

@@ -124,6 +124,7 @@ void ServerFront::admit(ProcessContext& context, const Term& message) {
   if (is_of_application) used_at_ = context.time().now;
 
   const WallMs now = wall_now(context);
+  if (context.time().now >= context.read_lease_end()) ledger_.confirm();
   const Admission admission = ledger_.admit(from, call, now);
   if (admission != Admission::refusal) child_.perform(context, child_action::Defer{from});
   if (admission == Admission::retry) warn_of_retry(context, call);

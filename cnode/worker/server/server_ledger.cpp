@@ -45,6 +45,15 @@ Term ServerLedger::record(const Term& version, const Term& state,
 
 // ---- calls -----------------------------------------------------------------------------------
 
+// A record that exists only for such a write or for its entries is marked, and erased after them.
+void ServerLedger::confirm() {
+  if (unsaved_ != Unsaved::nothing) return;
+  unsaved_ = Unsaved::change;
+  if (is_stored_) return;
+  is_blank_ = true;
+  requests_.set_deleted(true);
+}
+
 Admission ServerLedger::admit(const Term& from, const ServerCall& request, WallMs now) {
   if (!request.id) return open(from, {std::nullopt, now + kPlainCallIsOpen}, now);
   const auto& [key, expires, keep, must_save, acknowledged] = *request.id;
@@ -284,11 +293,7 @@ void ServerLedger::conclude(const Call& call, const Term& result) {
     if ((*call.since == changes_ || call.ack == Ack::never) && !(call.must_save && has_run))
       return requests_.forget(*call.key);
   }
-  // A record that exists only for its entries is marked, so that it is erased after them.
-  if (!is_stored_ && unsaved_ == Unsaved::nothing) {
-    is_blank_ = true;
-    requests_.set_deleted(true);
-  }
+  confirm();
   server::add_digest(call.digest, call.keep, requests_);
   requests_.add(*call.key, call.keep, result_for_repeats(result));
   unsaved_ = Unsaved::change;

@@ -74,6 +74,9 @@ class ServerLedger {
   // ---- inputs ----------------------------------------------------------------------------------
   // Only a fresh call is to be run.
   Admission admit(const Term& from, const ServerCall&, WallMs now);
+  // Call it before admit() while the member has no read lease. It causes a write, which shows that
+  // this instance is still the holder, and for which the reply waits.
+  void confirm();
   void set_doubt(Duration doubt) { requests_.set_doubt(doubt); }
   // Takes an acknowledgement, and passes it on for the inner calls.
   void forget(const Term& key);

@@ -48,10 +48,10 @@ defmodule Chaos.ServersTest do
     end
   end
 
-  test "a consistent read is not stale on a fenced member" do
-    for {name, rules} <- [read: [], consistent_read: [3]] do
+  test "no read is stale on a fenced member" do
+    for name <- [:read, :consistent_read] do
       stale = operation(170, name, {:state, @old, []})
-      assert judged([cut_to: [:c]], [write(150, @new, [1]), stale]) == rules
+      assert judged([cut_to: [:c]], [write(150, @new, [1]), stale]) == [3]
     end
   end
 

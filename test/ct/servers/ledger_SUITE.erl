@@ -11,6 +11,7 @@
 
 all() ->
     [a_reply_waits_for_its_write, a_read_waits_only_behind_a_change,
+     a_read_without_a_lease_waits_for_a_write,
      steps_during_a_write_share_the_next, a_repeat_gets_the_saved_reply,
      a_repeat_of_an_open_call_needs_a_write, an_acknowledged_reply_leaves_the_record,
      a_reused_key_is_noticed, a_deferred_call_is_saved_as_lost, a_failure_is_kept_in_memory,
@@ -38,6 +39,14 @@ a_read_waits_only_behind_a_change(_Config) ->
     ?assertEqual([], replies()),
     ?assertEqual(none, take_write(written(Behind))),
     ?assertEqual([{b, {ok, 1}}, {c, {ok, unchanged}}], replies()).
+
+a_read_without_a_lease_waits_for_a_write(_Config) ->
+    Read = serve(a, request(make_ref()), unchanged, ?LEDGER:confirm(new())),
+    ?assertEqual([], replies()),
+
+    {Stored, _} = save(Read),
+    ?assertEqual([{a, {ok, unchanged}}], replies()),
+    ?assertMatch({initial, _}, ?LEDGER:load(Stored)).
 
 steps_during_a_write_share_the_next(_Config) ->
     {_, Writing} = take_write(serve(a, request(make_ref()), 1, new())),

@@ -77,10 +77,10 @@ defmodule Chaos.History do
 
   @doc """
   Tells whether the reply may come from another instance than the holder: from either side under
-  `keep_all`, or from an instance that does not know yet that it is fenced and saves nothing.
+  `keep_all`, or from a plain child that does not know yet that it is fenced and saves nothing.
   """
   def may_be_stale?(history, %{instance: {member, _}} = reply) do
-    saved? = history.child.checkpoint and (reply.value != nil or reply.name == :consistent_read)
+    saved? = history.child.on_demand or (history.child.checkpoint and reply.value != nil)
 
     Enum.any?(rounds(history, reply.began, reply.at), fn round ->
       Round.split?(round) and

@@ -252,9 +252,6 @@ take({'EXIT', _, Reason} = Exit, #server{handler = Handler} = Server) ->
     end;
 take(Message, Server) -> enqueue({info, Message}, Server).
 
-note_verdict(reuse, #'$request'{key = {key, Key}}, #server{child = Child} = Server) ->
-    ?LOG:reused_key(Child, Key),
-    count(retry, Server);
 note_verdict(failed_before, #'$request'{key = {key, Key}}, #server{child = Child} = Server) ->
     ?LOG:saved_failure(Server#server.module, Child, Key),
     count(retry, Server);

@@ -37,6 +37,8 @@
 -type change() :: snapshot() | {with_rows, supervisorring_row_table:change(), snapshot()}.
 -type step() :: change() | unchanged.
 -type key() :: plain | {id, supervisorring_requests:key()}.
+%% The leading atom of a request, or the module of its struct.
+-type kind() :: atom() | [].
 -type fullness() :: {Percent :: non_neg_integer(),
                      replies | messages | timers | dead_letters | senders | rows}.
 
@@ -48,7 +50,7 @@
                must_save = false :: boolean(), % Its reply needs a write even if it only reads.
                ack = at_once :: at_once | later | never, % when its caller acknowledges the reply
                has_inner_calls = false :: boolean(), % Its handler has called another server.
-               digest = none :: supervisorring_digests:digest(), % of a request with a key
+               kind = [] :: kind(), % of a request with an idempotency key
                retries = [] :: [from()], % They get the same result.
                since = queued :: queued | non_neg_integer()}). % `changes' before its handler ran
 
@@ -151,19 +153,17 @@ confirm(#ledger{unsaved = nothing} = Ledger) ->
 confirm(Ledger) ->
     Ledger.
 
-%% Only a new call is to be run. `reuse' is a retry whose idempotency key had another request,
-%% and `failed_before' one that gets the saved failure of its key.
+%% Only a new call is to be run. `failed_before' is a retry that gets the saved failure of its key.
 -spec admit(from(), Request :: term(), time(), ledger()) ->
-          {new | retry | reuse | failed_before | refusal, ledger()}.
-admit(From, #'$request'{key = {key, _} = Key, request = Request} = Call, Now, Before) ->
-    Digest = supervisorring_digests:of_request(Key, Request),
-    case admit_call(From, Call, Now, Before) of
-        {new, #ledger{open = #{From := Opened} = Open} = Ledger} ->
-            {new, Ledger#ledger{open = Open#{From := Opened#call{digest = Digest}}}};
-        {retry, Ledger} ->
-            {kind_of_retry(Key, Digest, Ledger), Ledger};
-        Refusal ->
-            Refusal
+          {new | retry | failed_before | refusal, ledger()}.
+admit(From, #'$request'{key = {key, _} = Key, request = Request} = Call, Now, Ledger) ->
+    Kind = kind_of(Request),
+    case first_kind(Call, Now, Ledger) of
+        {ok, First} when First =/= Kind ->
+            Reply = #reply{to = From, key = {id, Key}, result = {failed, {key_reused, First}}},
+            {refusal, release(Reply, Ledger)};
+        _SameOrUnknown ->
+            admit_keyed(From, Call, Kind, Now, Ledger)
     end;
 %% In place of MustSave, a caller may list the replies that it has got, which saves it a message.
 admit(From, #'$request'{mode = Acks} = Call, Now, Ledger) when length(Acks) > 0 ->
@@ -171,17 +171,29 @@ admit(From, #'$request'{mode = Acks} = Call, Now, Ledger) when length(Acks) > 0 
 admit(From, Call, Now, Ledger) ->
     admit_call(From, Call, Now, Ledger).
 
-kind_of_retry(Key, Digest, #ledger{requests = Requests} = Ledger) ->
-    case {is_reused(Key, Digest, Ledger), supervisorring_requests:find(Key, Requests)} of
-        {true, _} -> reuse;
-        {false, {failed, Reason}} when Reason =/= reply_lost -> failed_before;
-        {false, _} -> retry
+kind_of(Request) when tuple_size(Request) > 0, not is_tuple(element(1, Request)) ->
+    kind_of(element(1, Request));
+kind_of(#{'__struct__' := Module}) when is_atom(Module) -> Module;
+kind_of(Request) when is_atom(Request) -> Request;
+kind_of(_Other) -> [].
+
+%% The kind has an entry of its own, which release 0.9 passes over.
+first_kind(#'$request'{key = Key}, _Now, #ledger{by_key = ByKey, open = Open})
+  when is_map_key(Key, ByKey) ->
+    {ok, (map_get(map_get(Key, ByKey), Open))#call.kind};
+first_kind(#'$request'{key = {key, Given} = Key, expires = Expires}, Now, Ledger) ->
+    case supervisorring_requests:check(Key, Expires, Now, Ledger#ledger.requests) of
+        {retry, _} -> supervisorring_requests:find({kind, Given}, Ledger#ledger.requests);
+        _NewOrRefused -> none
     end.
 
-is_reused(Key, Digest, #ledger{by_key = ByKey, open = Open, requests = Requests}) ->
-    case ByKey of
-        #{Key := First} -> (map_get(First, Open))#call.digest =/= Digest;
-        #{} -> supervisorring_digests:differs(Digest, Requests)
+admit_keyed(From, #'$request'{key = Key} = Call, Kind, Now, Before) ->
+    case {admit_call(From, Call, Now, Before),
+          supervisorring_requests:find(Key, Before#ledger.requests)} of
+        {{new, #ledger{open = #{From := Opened} = Open} = Ledger}, _} ->
+            {new, Ledger#ledger{open = Open#{From := Opened#call{kind = Kind}}}};
+        {{retry, Ledger}, {failed, Reason}} when Reason =/= reply_lost -> {failed_before, Ledger};
+        {RetryOrRefusal, _} -> RetryOrRefusal
     end.
 
 admit_call(From, #'$request'{key = Key, keep = Keep}, _Now, #ledger{by_key = ByKey} = Ledger)
@@ -256,6 +268,9 @@ forget({'$reply', Key, Keep}, #ledger{requests = Requests} = Before) ->
 forget(Key, Ledger) ->
     release_inner(Key, entries, remove_entry(Key, Ledger)).
 
+remove_entry({key, Given} = Key, #ledger{requests = Before} = Ledger) ->
+    Requests = lists:foldl(fun supervisorring_requests:forget/2, Before, [Key, {kind, Given}]),
+    Ledger#ledger{requests = Requests};
 remove_entry(Key, #ledger{requests = Requests} = Ledger) ->
     Ledger#ledger{requests = supervisorring_requests:forget(Key, Requests)}.
 
@@ -346,6 +361,9 @@ change(Snapshot, #ledger{changes = Changes} = Ledger) ->
 
 remember(#call{key = plain}, _Result, Ledger) ->
     Ledger;
+remember(#call{key = {id, {key, Given} = Key}, keep = Keep, kind = Kind}, Result, Ledger) ->
+    Requests = supervisorring_requests:add({kind, Given}, Keep, {ok, Kind}, Ledger#ledger.requests),
+    Ledger#ledger{requests = supervisorring_requests:add(Key, Keep, Result, Requests)};
 remember(#call{key = {id, Key}, keep = Keep}, Result, #ledger{requests = Requests} = Ledger) ->
     Ledger#ledger{requests = supervisorring_requests:add(Key, Keep, Result, Requests)}.
 
@@ -387,9 +405,8 @@ conclude(#call{key = {id, Key}}, _Result, Ledger) ->
 save_result(Call, Result, #ledger{is_stored = false, unsaved = Unsaved} = Ledger)
   when Unsaved =/= change ->
     save_result(Call, Result, Ledger#ledger{unsaved = change, is_deleted = true, is_blank = true});
-save_result(#call{digest = Digest, keep = Keep} = Call, Result, Ledger) ->
-    Requests = supervisorring_digests:add(Digest, Keep, Ledger#ledger.requests),
-    remember(Call, Result, apply_held(Ledger#ledger{unsaved = change, requests = Requests})).
+save_result(Call, Result, Ledger) ->
+    remember(Call, Result, apply_held(Ledger#ledger{unsaved = change})).
 
 %% Even the reply of a read may show an earlier change, so it waits for that change's write.
 release(Reply, #ledger{unsaved = change, waiting = Waiting} = Ledger) ->

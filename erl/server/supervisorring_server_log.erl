@@ -7,7 +7,7 @@
 -module(supervisorring_server_log).
 
 -export([is_abnormal/1, brief_reason/1, crash/5, crash_by_signal/5, status/2]).
--export([reused_key/2, stranded_calls/2, lost_effects/2, unsaved_posts/2, unsaved_timer/3,
+-export([stranded_calls/2, lost_effects/2, unsaved_posts/2, unsaved_timer/3,
          saved_failure/3, reloaded/2, refused_state/2]).
 
 -type child() :: supervisorring:child_name().
@@ -133,11 +133,6 @@ client({call, {Pid, _}, _}) when is_pid(Pid) ->
     end;
 client(_Job) ->
     undefined.
-
--spec reused_key(child(), Key :: term()) -> ok.
-reused_key(Child, Key) ->
-    warn(Child, "got the idempotency key ~tP with another request than before, and has replied "
-                "as to the first. Give each request a key of its own.", [Key, 20]).
 
 -spec saved_failure(module(), child(), Key :: term()) -> ok.
 saved_failure(Module, {Sup, Id}, Key) ->

@@ -234,14 +234,8 @@ void ServerFront::warn(ProcessContext& context, const std::string& text) {
 
 void ServerFront::warn_of_retry(ProcessContext& context, const ServerCall& call) {
   const Term* const key = server::idempotency_key(call.id->key);
-  if (key == nullptr) return;
-
-  if (ledger_.reuses_key(call))
-    warn(context, "got the idempotency key " + to_text(*key, 200) +
-                      " with another request than before, and has replied as to the first. Give "
-                      "each request a key of its own.");
-  else if (ledger_.has_failed_before(call) &&
-           server::claim_hint(server::Hint::saved_failure, child_.strand_->worker().module))
+  if (key != nullptr && ledger_.has_failed_before(call) &&
+      server::claim_hint(server::Hint::saved_failure, child_.strand_->worker().module))
     warn(context, "does not run the call with the idempotency key " + to_text(*key, 200) +
                       " again, since it has failed after calling another server or saving a "
                       "change. That failure is its result, and a new attempt needs a new key.");

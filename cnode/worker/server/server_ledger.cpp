@@ -8,7 +8,6 @@
 #include "worker/child/encoded_call.h"
 #include "worker/rows/staged_rows.h"
 #include "worker/server/message_rows.h"
-#include "worker/server/request_digests.h"
 
 namespace supervisorring {
 namespace {
@@ -26,6 +25,19 @@ Term result_for_repeats(const Term& result) {
   if (reply == nullptr) return result;
   if (reply->is_atom() && *reply == encoded_call::refusal()) return atom("late");
   return ok_answer(encoded_call::plain_reply(*reply));
+}
+
+// Returns the request's leading atom or the module of its struct, or else [].
+Term kind_of(const Term& request) {
+  const Term* first = request.is_tuple() && request.size() > 0 ? &request[0] : &request;
+  if (first->is_map()) first = first->find("__struct__");
+  return first != nullptr && first->is_atom() ? *first : Term();
+}
+
+// The kind has an entry of its own, which release 0.9 passes over. Only idempotency keys have one.
+std::optional<Term> key_of_kind(const Term& key) {
+  const Term* const given = server::idempotency_key(key);
+  return given != nullptr ? std::optional(tuple(atom("kind"), *given)) : std::nullopt;
 }
 
 }  // namespace
@@ -60,8 +72,15 @@ Admission ServerLedger::admit(const Term& from, const ServerCall& request, WallM
   if (acknowledged)
     for (const Term& each : acknowledged->elements()) forget(each);
 
+  const Term kind = server::idempotency_key(key) != nullptr ? kind_of(request.request) : Term();
+  const auto refuse_reuse = [&](const Term& first_kind) {
+    release({from, request.id->key, server::failed(tuple(atom("key_reused"), first_kind))});
+    return Admission::refusal;
+  };
+
   if (const auto first = by_key_.find(key); first != by_key_.end()) {
     Call& call = open_.at(first->second);
+    if (call.kind != kind) return refuse_reuse(call.kind);
     call.retries.push_back(from);
     call.keep = std::max(call.keep, keep);
     // The first attempt may have run on an instance that has failed since. Only a write shows that
@@ -71,10 +90,11 @@ Admission ServerLedger::admit(const Term& from, const ServerCall& request, WallM
   }
   const auto [admission, result] = requests_.check(key, expires, now);
   if (admission == Admission::fresh)
-    return open(from,
-                {key, keep, must_save, server::digest_of(key, request.request), ack_of(request),
-                 request.is_from_dispatcher()},
+    return open(from, {key, keep, must_save, kind, ack_of(request), request.is_from_dispatcher()},
                 now);
+  if (const auto of_kind = key_of_kind(key); of_kind && admission == Admission::retry)
+    if (const Term* const known = requests_.find(*of_kind); known && *known != ok_answer(kind))
+      return refuse_reuse((*known)[1]);
   // A remembered result may not be saved yet, so it waits like any other.
   release({from, key, result});
   return admission;
@@ -112,14 +132,6 @@ void ServerLedger::sweep(WallMs now) {
     if (is_over && call.key) by_key_.erase(*call.key);
     return is_over;
   });
-}
-
-bool ServerLedger::reuses_key(const ServerCall& request) const {
-  const Bytes digest = server::digest_of(request.id->key, request.request);
-  if (digest.empty()) return false;
-  const auto first = by_key_.find(request.id->key);
-  return first != by_key_.end() ? open_.at(first->second).digest != digest
-                                : server::has_other_digest(digest, requests_);
 }
 
 bool ServerLedger::has_failed_before(const ServerCall& request) const {
@@ -212,7 +224,7 @@ void ServerLedger::step(const Term& from, const std::optional<Snapshot>& snapsho
   if (const auto found = open_.find(from); found != open_.end()) {
     Call& call = found->second;
     call.since = call.since.value_or(changes_);
-    if (call.key) requests_.add(*call.key, call.keep, server::failed(atom("reply_lost")));
+    if (call.key) remember(call, server::failed(atom("reply_lost")));
   }
   // A read causes no write, unless its reply may show what activate() has changed.
   if (!snapshot && unsaved_ != Unsaved::activation) return;
@@ -290,13 +302,19 @@ void ServerLedger::conclude(const Call& call, const Term& result) {
     // A request that no handler takes has not run either, and another release may have one.
     const Term* const reply = server::reply_in(result);
     const bool has_run = reply != nullptr && !server::is_bad_request(*reply);
-    if ((*call.since == changes_ || call.ack == Ack::never) && !(call.must_save && has_run))
+    if ((*call.since == changes_ || call.ack == Ack::never) && !(call.must_save && has_run)) {
+      if (const auto of_kind = key_of_kind(*call.key)) requests_.forget(*of_kind);
       return requests_.forget(*call.key);
+    }
   }
   confirm();
-  server::add_digest(call.digest, call.keep, requests_);
-  requests_.add(*call.key, call.keep, result_for_repeats(result));
+  remember(call, result_for_repeats(result));
   unsaved_ = Unsaved::change;
+}
+
+void ServerLedger::remember(const Call& call, const Term& result) {
+  requests_.add(*call.key, call.keep, result);
+  if (const auto key = key_of_kind(*call.key)) requests_.add(*key, call.keep, ok_answer(call.kind));
 }
 
 void ServerLedger::release(Reply reply) {

@@ -116,8 +116,6 @@ class ServerLedger {
   // Returns the message for a reply that has a key.
   Term served(const Reply&, const Term& self, WallMs now) const;
 
-  // Tells whether a retry has another request than its idempotency key had before.
-  bool reuses_key(const ServerCall&) const;
   // Tells whether a retry gets the saved failure of its idempotency key.
   bool has_failed_before(const ServerCall&) const;
   // Returns the open calls whose handlers have returned.
@@ -147,7 +145,7 @@ class ServerLedger {
     std::optional<Term> key;
     WallMs keep{};
     bool must_save = false;
-    Bytes digest = {};
+    Term kind = {};          // of a request with an idempotency key
     Ack ack = Ack::at_once;  // when its caller acknowledges the reply
     bool is_of_dispatcher = false;
     bool has_inner_calls = false;
@@ -167,6 +165,7 @@ class ServerLedger {
   bool amend_write(const StoreResult&);
   void add_effects(std::uint64_t count);
   void conclude(const Call&, const Term& result);
+  void remember(const Call&, const Term& result);
   void release(Reply);
 
   RequestTable requests_;

@@ -14,7 +14,7 @@ all() ->
      a_read_without_a_lease_waits_for_a_write,
      steps_during_a_write_share_the_next, a_repeat_gets_the_saved_reply,
      a_repeat_of_an_open_call_needs_a_write, an_acknowledged_reply_leaves_the_record,
-     a_reused_key_is_noticed, a_deferred_call_is_saved_as_lost, a_failure_is_kept_in_memory,
+     a_reused_key_is_refused, a_deferred_call_is_saved_as_lost, a_failure_is_kept_in_memory,
      a_failure_after_an_inner_call_is_saved, only_a_refusal_of_the_store_fails_the_callers,
      an_overloaded_ledger_refuses_at_once, a_change_by_activate_waits_for_the_first_step,
      posts_are_saved_or_undone_with_their_step, posts_of_an_activation_wait_for_a_state,
@@ -84,11 +84,16 @@ an_acknowledged_reply_leaves_the_record(_Config) ->
     {Stored, _} = save(serve(c, Acknowledging, 3, ?LEDGER:forget(First, Saved))),
     ?assertEqual(#{Third => {?KEEP, {ok, 3}}}, entries(Stored)).
 
-a_reused_key_is_noticed(_Config) ->
-    {Stored, _} = save(serve(a, request({key, 1}, true, add), 1, new())),
-    ?assertMatch({retry, _}, admit(b, request({key, 1}, true, add), successor(Stored))),
-    ?assertMatch({reuse, _}, admit(c, request({key, 1}, true, other), successor(Stored))),
-    ?assertEqual([{Name, {ok, 1}} || Name <- [a, b, c]], replies()).
+a_reused_key_is_refused(_Config) ->
+    Refund = request({key, 1}, true, {refund, 1}),
+    {new, Open} = admit(a, request({key, 1}, true, {pay, 1}), new()),
+    ?assertMatch({refusal, _}, admit(b, Refund, Open)),
+
+    {Stored, _} = save(?LEDGER:step(from(a), snapshot(1), 1, Open)),
+    ?assertMatch({retry, _}, admit(c, request({key, 1}, true, {pay, 2}), successor(Stored))),
+    ?assertMatch({refusal, _}, admit(d, Refund, successor(Stored))),
+    Refused = {failed, {key_reused, pay}},
+    ?assertEqual([{b, Refused}, {a, {ok, 1}}, {c, {ok, 1}}, {d, Refused}], replies()).
 
 a_deferred_call_is_saved_as_lost(_Config) ->
     Key = make_ref(),

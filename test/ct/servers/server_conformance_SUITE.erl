@@ -88,8 +88,8 @@ replies_move_to_side_rows_and_expire(Config) ->
         Add = fun(Key) -> keyed(Id, {run, [{add, 1}]}, Key) end,
         Replies = in_parallel(60, Add),
         Large = keyed(Id, {large, 1500000}, large),
-        %% One more row has the digests of the requests.
-        ?assertMatch({Record, Rows} when byte_size(Record) < 100 andalso length(Rows) =:= 62,
+        %% Each key has a row for its reply, and one for the kind of its request.
+        ?assertMatch({Record, Rows} when byte_size(Record) < 100 andalso length(Rows) =:= 122,
                      stored(Id)),
         kill(Id),
         ?assertEqual(Replies, in_parallel(60, Add)),

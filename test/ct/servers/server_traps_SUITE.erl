@@ -21,8 +21,9 @@ all() -> [{group, embedded}, {group, postgres}].
 groups() ->
     Cases = [a_failure_after_inner_calls_is_remembered, inner_entries_go_with_the_outer_call,
              a_saved_key_frees_the_inner_replies, effects_outlast_their_handler,
-             functions_for_plain_children_are_harmless, a_consistent_read_leaves_nothing],
-    [{embedded, Cases ++ [a_reused_key_is_warned_of, a_failed_activation_is_logged_and_counted,
+             functions_for_plain_children_are_harmless, a_consistent_read_leaves_nothing,
+             a_reused_key_is_refused],
+    [{embedded, Cases ++ [a_failed_activation_is_logged_and_counted,
                           a_timer_that_cannot_fire_is_logged, a_misspelt_module_is_named]},
      {postgres, Cases}].
 
@@ -122,12 +123,14 @@ a_consistent_read_leaves_nothing(Config) ->
         ?assertEqual(1, run(Changed, []))
     end).
 
-a_reused_key_is_warned_of(Config) ->
-    each(Config, ?LOGGED, lasting, fun({Sup, _} = Id) ->
-        [1 = keyed(Id, {run, [{add, 1}]}, reused) || _ <- [1, 2]],
+%% A refund got the reply of its payment, and did not run.
+a_reused_key_is_refused(Config) ->
+    each(Config, lasting, fun(Id) ->
+        [Key = keyed(Id, {run, [{add, 1}]}, Key) || Key <- lists:seq(1, 70)],
         kill(Id),
-        [1 = keyed(Id, {run, [{add, N}]}, reused) || N <- [1, 2]],
-        eventually(fun() -> length(logged([Sup, "idempotency key reused"])) end, 1)
+        [?assertExit({{key_reused, run}, _}, keyed(Id, Request, Key))
+         || Key <- [1, 70], Request <- [{large, 1}, get, #{'__struct__' => refund}, <<"run">>]],
+        ?assertEqual([1, 70], [keyed(Id, {run, [{add, 2}]}, 1), run(Id, [])])
     end).
 
 a_failed_activation_is_logged_and_counted(Config) ->

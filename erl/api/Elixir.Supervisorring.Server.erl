@@ -12,7 +12,7 @@
 %% Supervisorring.call(Counters, "home", :increment)  # => 1
 %% '''
 %% `use Supervisorring.Server' sets the behaviour `:supervisorring_server'. Its only option is
-%% `version:', which defines `version/0'. Only `init/1' and `handle_call/3' are required.
+%% `version:', which defines `version/0'. Only `init/1' is required.
 %%
 %% A server needs no `migrate/2', and `Supervisorring.checkpoint/1' only logs a warning in it. Its
 %% supervisor takes no other children. Servers need a ring in which no legacy node is up.
@@ -99,9 +99,9 @@
 %% ```
 %% def init(id), do: {:ok, %{id: id, items: []}}
 %% '''
-%% That state is not saved until it changes, so reading an unknown id stores nothing. Once a state
-%% is saved, this callback no longer runs. Put what every process needs, such as a subscription,
-%% into `activate/2'.
+%% Reading an unknown id stores nothing, unless this callback or `activate/2' sets a timer, sends a
+%% message or puts a row. Once a state is saved, this callback no longer runs. Put what every
+%% process needs, such as a subscription, into `activate/2'.
 %%
 %% It can return `{:stop, reason}' to fail the activation, but it cannot return `:ignore'.
 
@@ -225,8 +225,8 @@
 %% def format_status(status), do: Map.replace(status, :state, :redacted)
 %% '''
 
--optional_callbacks([handle_cast/2, handle_info/2, handle_continue/2, activate/2, dump/1,
-                     version/0, upgrade/2, upgrade_row/3, terminate/2, code_change/3,
+-optional_callbacks([handle_call/3, handle_cast/2, handle_info/2, handle_continue/2, activate/2,
+                     dump/1, version/0, upgrade/2, upgrade_row/3, terminate/2, code_change/3,
                      format_status/1]).
 
 %% @doc Sends `message' to `handle_cast/2' of the server `id' of the supervisor `sup', and returns
@@ -238,8 +238,8 @@
 %% Messages from one server to another keep their order, but calls and casts can overtake them. If
 %% the handler crashes, the message is retried as `tell/4' describes.
 %%
-%% A message from `init/1' or `activate/2' is not sent until the server has a saved state, and the
-%% log says so once. One from `activate/2' is sent again at every activation.
+%% A message from `init/1' or `activate/2' counts as a change, and is saved with the first request.
+%% One from `activate/2' is sent again at every activation.
 %%
 %% Raises `{:supervisorring, {:not_on_demand, sup}, _}' if that supervisor is known to have no
 %% servers on demand, and exits if the id exceeds the limits on ids. Exits with
@@ -288,8 +288,8 @@ tell(Sup, Id, Message, Options) -> supervisorring_posts:tell(Sup, Id, Message, O
 %% </ul>
 %%
 %% You can call it in `init/1' or `activate/2' without resetting an existing timer that has the same
-%% name and interval. That timer only takes the new message. A new server's timer starts with its
-%% first save. Since `init/1' does not run for a saved state, use `activate/2' to give existing
+%% name and interval. That timer only takes the new message. A new server's timer is saved with its
+%% first request. Since `init/1' does not run for a saved state, use `activate/2' to give existing
 %% servers a timer.
 %%
 %% The name is any term of up to 1,024 encoded bytes. Exits with `{:backlog_full, text}' beyond

@@ -260,18 +260,9 @@ note_verdict(RetryOrRefusal, _Call, Server) ->
 
 reminded({erasures, Write}, #server{ledger = Ledger} = Server) ->
     Server#server{ledger = supervisorring_ledger:save_erasures(Write, Ledger)};
-reminded(held_posts, Server) ->
-    warn_of_held_posts(Server),
-    Server;
 reminded(IdleOrDeletion, #server{ledger = Ledger, host = Host, idleness = Idleness} = Server) ->
     supervisorring_idleness:reminded(IdleOrDeletion, activity(Server), Ledger, Host, Idleness),
     Server.
-
-warn_of_held_posts(#server{module = Module, child = Child, ledger = Ledger}) ->
-    case supervisorring_ledger:holds_posts(Ledger) of
-        true -> ?LOG:unsaved_posts(Module, Child);
-        false -> ok
-    end.
 
 %% The queue
 
@@ -386,10 +377,10 @@ event({step, _, Replies, deleted}, #server{phase = {_, From, _}} = Server) ->
             Server#server{ledger = Cleared,
                           held = [{From, Reply} || Reply <- Replies] ++ Held});
 event({step, Step, [Reply], Next}, #server{phase = {_, From, _}, held = []} = Server) ->
-    Ledger = supervisorring_ledger:step(From, Step, Reply, Server#server.ledger),
+    Ledger = supervisorring_ledger:step(From, Step, Reply, ledger_for_step(Server)),
     next(Next, Server#server{ledger = Ledger});
 event({step, Step, Replies, Next}, #server{phase = {_, From, _}, held = Held} = Server) ->
-    Ledger = supervisorring_ledger:step(From, Step, Server#server.ledger),
+    Ledger = supervisorring_ledger:step(From, Step, ledger_for_step(Server)),
     next(Next, release([{From, Reply} || Reply <- Replies] ++ Held, Ledger, Server));
 event({activated, How, Snapshot, Next}, #server{phase = Phase, held = Held} = Server) ->
     Change = case Phase of
@@ -412,10 +403,7 @@ event({view_rows, Alias, Query}, #server{ledger = Ledger} = Server) ->
 event({store_failed, _Alias, Why}, Server) ->
     abort({shutdown, {not_saved, Why}}, drop_queue(Server));
 event({activation_posts, Posts}, #server{ledger = Ledger} = Server) ->
-    Now = timer_ms(Server),
-    [?REMINDER:set(held_posts, case First of {at, At} -> max(0, At - Now); {_, Ms} -> Ms end)
-     || {schedule, _Name, _Message, First, _Every, _Notes} <- Posts],
-    Server#server{ledger = supervisorring_ledger:hold(Posts, Now, Ledger)};
+    Server#server{ledger = supervisorring_ledger:hold(Posts, timer_ms(Server), Ledger)};
 event({inner_call, Expires}, #server{phase = {_, From, _}, ledger = Ledger} = Server) ->
     Timed = note_duration(1000 * running_ms(Server), Server),
     Timed#server{ledger = supervisorring_ledger:inner_call(From, Expires, Ledger)};
@@ -438,6 +426,12 @@ event(delayed, #server{item = #call{request = Request, deadline = Known} = Item}
     event(skipped, Server#server{phase = {other, none, now_us()}, queue = Queue});
 event({timed_out, Message}, #server{phase = idle} = Server) -> enqueue({info, Message}, Server);
 event({timed_out, _Message}, Server) -> Server.
+
+%% Any other step than a request's would bring back a server that has deleted itself.
+ledger_for_step(#server{phase = {request, _, _}, ledger = Ledger}) ->
+    supervisorring_ledger:save_held(Ledger);
+ledger_for_step(#server{ledger = Ledger}) ->
+    Ledger.
 
 next(Next, #server{ledger = Ledger, effects = Effects, host = Host} = Server) ->
     supervisorring_host:count_step(Host),
@@ -540,7 +534,8 @@ write(#server{ledger = Before, host = Host, write = Write} = Server) ->
         none ->
             Server;
         {Record, Edits, Ledger} ->
-            watch_blank(supervisorring_ledger:is_blank(Ledger), Server),
+            _ = supervisorring_ledger:is_blank(Ledger) andalso
+                supervisorring_idleness:await_erasure(),
             Server#server{ledger = keep_rows_of_candidate(Edits, Ledger, Host),
                           write = supervisorring_write:start(Record, Edits, Ledger, Host, Write)}
     end.
@@ -553,13 +548,6 @@ keep_rows_of_candidate(_Edits, Ledger, Host) ->
         true -> supervisorring_ledger:keep_written_rows(Ledger);
         false -> Ledger
     end.
-
-%% A blank write stores no state, and so starts no timer of init/1.
-watch_blank(true, Server) ->
-    warn_of_held_posts(Server),
-    supervisorring_idleness:await_erasure();
-watch_blank(false, _Server) ->
-    ok.
 
 written(Answer, #server{ledger = Before, host = Host, phase = Phase} = Server) ->
     case supervisorring_write:answered(Answer, Before, Host, Server#server.write) of
@@ -685,7 +673,6 @@ exit_with(Reason, #server{alias = Alias}) ->
 
 report_end(#server{child = Child, effects = Effects} = Server) ->
     ?LOG:lost_effects(Child, supervisorring_effects:count(Effects)),
-    warn_of_held_posts(Server),
     flush_load(Server).
 
 -spec system_continue(pid(), [sys:dbg_opt()], server()) -> no_return().

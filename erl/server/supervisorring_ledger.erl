@@ -24,7 +24,7 @@
 -export([load/1, snapshot/1, confirm/1, admit/4, activated/3, step/3, step/4, answer/3, forget/2]).
 -export([take_write/2, written/2, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
 -export([post/3, hold/3, serve_dispatcher/4, roll_back/1, save_erasures/2]).
--export([inner_call/3, inner_reply/2, deferred/1, has_deferred/1, is_blank/1, holds_posts/1]).
+-export([inner_call/3, inner_reply/2, deferred/1, has_deferred/1, is_blank/1, save_held/1]).
 -export([save_activation/1, writes_done/1, writes_needed/1, without_largest/2, fullness/1]).
 -export([view_rows/2, clear_rows/1, keep_written_rows/1, has_state/1, callers/2]).
 -export([check_invariants/1]).
@@ -484,6 +484,16 @@ staged(#ledger{staged = {Table}}) -> Table.
 hold(Posts, Now, #ledger{held = Held} = Ledger) when is_list(Held) ->
     Ledger#ledger{held = Held ++ [{Post, Now} || Post <- Posts]}.
 
+%% Has them count as a change of the next step, even if the server has no saved state.
+-spec save_held(ledger()) -> ledger().
+save_held(#ledger{held = [_ | _] = Held} = Ledger) ->
+    case lists:all(fun({Post, _}) -> element(1, Post) =:= cancel end, Held) of
+        true -> Ledger;
+        false -> Ledger#ledger{unsaved = change, is_deleted = false}
+    end;
+save_held(Ledger) ->
+    Ledger.
+
 %% Like a change by activate/2, they cause no write before the first step.
 apply_held(#ledger{held = []} = Ledger) ->
     Ledger;
@@ -648,14 +658,6 @@ writes_needed(Ledger) -> next_write(Ledger).
 
 -spec is_blank(ledger()) -> boolean().
 is_blank(#ledger{is_deleted = IsDeleted, is_blank = IsBlank}) -> IsDeleted andalso IsBlank.
-
-%% Tells whether timers or messages of the activation wait for the server's first state.
--spec holds_posts(ledger()) -> boolean().
-holds_posts(#ledger{held = [_ | _] = Held, is_deleted = IsDeleted, is_blank = IsBlank})
-  when IsBlank; not IsDeleted ->
-    lists:any(fun({Post, _}) -> element(1, Post) =/= cancel end, Held);
-holds_posts(#ledger{}) ->
-    false.
 
 -spec is_open(from() | none, ledger()) -> boolean().
 is_open(From, #ledger{open = Open}) -> is_map_key(From, Open).

@@ -3,7 +3,7 @@
 
 -export([set/2]).
 
--type reminder() :: idle | deletion | load | held_posts | {erasures, Write :: pos_integer()}.
+-type reminder() :: idle | deletion | load | {erasures, Write :: pos_integer()}.
 
 -define(LONGEST_TIMER_MS, 4294967295).
 

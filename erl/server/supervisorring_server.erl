@@ -2,7 +2,7 @@
 %% each reply, and it is passivated when it is idle.
 %%
 %% Name the module as `on_demand' of a supervisor, and use `supervisorring:call/3,4' and `cast/3'.
-%% Only `init/1' and `handle_call/3' are required, and the callbacks return what those of a
+%% Only `init/1' is required, and the callbacks return what those of a
 %% `gen_server' do.
 %%
 %% {@link 'Elixir.Supervisorring.Server'} has the same callbacks and functions, and its entries have
@@ -87,8 +87,8 @@
 -callback format_status(Status :: map()) -> map().
 %% Hides parts of the state or the message from crash reports and from `get_status' of `sys'.
 
--optional_callbacks([handle_cast/2, handle_info/2, handle_continue/2, activate/2, dump/1,
-                     version/0, upgrade/2, upgrade_row/3, terminate/2, code_change/3,
+-optional_callbacks([handle_call/3, handle_cast/2, handle_info/2, handle_continue/2, activate/2,
+                     dump/1, version/0, upgrade/2, upgrade_row/3, terminate/2, code_change/3,
                      format_status/1]).
 
 %% @doc Sends a saved message to `handle_cast/2' of that server. See

@@ -7,7 +7,7 @@
 -module(supervisorring_server_log).
 
 -export([is_abnormal/1, brief_reason/1, crash/5, crash_by_signal/5, status/2]).
--export([stranded_calls/2, lost_effects/2, unsaved_posts/2, unsaved_timer/3,
+-export([stranded_calls/2, lost_effects/2, unsaved_timer/3,
          saved_failure/3, reloaded/2, refused_state/2]).
 
 -type child() :: supervisorring:child_name().
@@ -162,15 +162,6 @@ reloaded(Module, {Sup, _}) ->
 refused_state(Child, Reason) ->
     warn(Child, "stops and drops its queued casts, since the reloaded module cannot load its "
                 "state: ~tp. An older state needs upgrade/2.", [Reason]).
-
--spec unsaved_posts(module(), child()) -> ok.
-unsaved_posts(Module, {Sup, Id}) ->
-    supervisorring_once:log({unsaved_posts, Sup, Module}, warning,
-                            "the timers and messages that server ~tP of ~tp has set up in its "
-                            "activation do not fire, since it has no saved state. They begin when "
-                            "a handler changes the state, or calls schedule/3 or tell/3. A "
-                            "consistent or keyed read saves no state.",
-                            [Id, 10, Sup]).
 
 %% The VM does not tell who has timers, so the first message that may come from one gets the hint.
 -spec unsaved_timer(module(), child(), Message :: term()) -> ok.

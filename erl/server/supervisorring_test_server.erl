@@ -51,7 +51,6 @@ timers(Pid) ->
 advance(Pid, Ms) when is_integer(Ms), Ms >= 0 ->
     Scope = scope(Pid),
     await_writes(Pid),
-    Pid ! {supervisorring_reminder, held_posts},
     fire_until(supervisorring_test_scope:clock(Scope) + Ms, Pid, Scope).
 
 fire_until(Until, Pid, Scope) ->

@@ -96,8 +96,8 @@ namespace supervisorring::durable {
 //     };
 //     SR_HANDLERS(Account, deposit, transfer);
 //
-// In setup() or activate(), the message is sent at every activation, but not before the server has
-// a saved state. With a full backlog, it throws GenServer::Exit with the reason
+// In setup() or activate(), the message is sent at every activation, and counts as a change of the
+// first request. With a full backlog, it throws GenServer::Exit with the reason
 // {backlog_full, Text}.
 template <auto Handler, class Id, class... Arguments>
 void tell(std::string_view supervisor, const Id& id, const Arguments&... arguments) {
@@ -112,7 +112,7 @@ void tell(std::string_view supervisor, const Id& id, const Arguments&... argumen
 //     }
 //
 // You can call it in setup() or activate() without resetting an existing timer that has the same
-// name and period. A new server's timer starts with its first save. Beyond 4 MiB of timers, it
+// name and period. A new server's timer is saved with its first request. Beyond 4 MiB of timers, it
 // throws GenServer::Exit with the reason {backlog_full, Text}.
 template <auto Handler, class... Arguments>
 void schedule(const Term& name, const When& when, const Arguments&... arguments) {

@@ -3,9 +3,10 @@
 // dispatcher (supervision/timers/dispatcher.h) decides on them.
 // erl/server/supervisorring_message_table.erl is the same table on a BEAM.
 //
-// What an activation posts is held until the server has a saved state, and commits with the next
-// step or request of the dispatcher. If the activation schedules a timer that exists with the same
-// period, that timer keeps its id and time, because it may be what has woken the server.
+// What an activation posts commits with the next step or request of the dispatcher, or with the
+// first request if the server has no saved state. If the activation schedules a timer that exists
+// with the same period, that timer keeps its id and time, because it may be what has woken the
+// server.
 //
 // Changes are staged until commit() or roll_back(). A malformed row throws BadTerm.
 #pragma once

@@ -209,10 +209,6 @@ void ServerFront::apply(ProcessContext& context, const ServerEvent& event) {
         count(context, "crash", &Load::crashes);
         if (is_active_) load_report(context).crash_reason = crash.reason;
       },
-      [&](const report::PostHeld& post) {
-        has_held_posts_ = true;
-        if (post.due_in) remind(context, "held_posts", detail::saturated(*post.due_in));
-      },
       [&](const report::StopAsked& stop) {
         // A delivered message that stayed in the store would activate the server again.
         ledger_.save_erasures(ledger_.erasure_batch());
@@ -241,15 +237,6 @@ void ServerFront::warn_of_retry(ProcessContext& context, const ServerCall& call)
                       "change. That failure is its result, and a new attempt needs a new key.");
 }
 
-void ServerFront::warn_of_held_posts(ProcessContext& context) {
-  if (has_held_posts_ && !ledger_.has_had_state() &&
-      server::claim_hint(server::Hint::unsaved_posts, child_.strand_->worker().module))
-    warn(context,
-         "has set up timers or messages in its activation that do not fire, since it has no saved "
-         "state. They begin when a handler changes the state, or calls schedule() or tell(). A "
-         "consistent or keyed read saves no state.");
-}
-
 void ServerFront::activated(ProcessContext& context) {
   if (std::exchange(is_active_, true)) return;
   emit(context, "activation", {{"duration_us", in_microseconds(context.time().now - started_at_)}});
@@ -262,8 +249,6 @@ void ServerFront::activated(ProcessContext& context) {
 void ServerFront::advance(ProcessContext& context) {
   if (const std::uint64_t count = ledger_.take_due_effects(); count > 0)
     child_.strand_->push_urgent(child_event::EffectsDue{count});
-  // A blank write stores no state, and so starts no timer of setup().
-  if (ledger_.is_blank() && !awaits_erasure_) warn_of_held_posts(context);
   await_erasure(context);
   send_acks(context);
   release_handoff(context);
@@ -341,7 +326,6 @@ void ServerFront::settled(ProcessContext& context) {
     if (*reason == tuple(atom("shutdown"), atom("passivated")))
       reason = passivation_reason(context);
     report_load(context);
-    warn_of_held_posts(context);
     is_terminating_ = true;
     child_.strand_->push_urgent(child_event::Abort{*reason});
   }
@@ -420,8 +404,6 @@ void ServerFront::reminded(ProcessContext& context, const Term& what) {
       load_report(context);
   } else if (what.is_atom("running")) {
     if (child_.strand_->mailbox().is_scheduled()) note_running(context);
-  } else if (what.is_atom("held_posts")) {
-    warn_of_held_posts(context);
   } else if (what.is_atom("deletion")) {
     if (deletion == due && idle && (only_serves_ || !ledger_.is_blank()))
       tell(context, "passivate", context.self());

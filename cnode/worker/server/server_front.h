@@ -90,7 +90,6 @@ class ServerFront {
   void activated(ProcessContext&);
   void warn(ProcessContext&, const std::string& text);
   void warn_of_retry(ProcessContext&, const ServerCall&);
-  void warn_of_held_posts(ProcessContext&);
   void send_acks(ProcessContext&);
   void advance(ProcessContext&);
   void release_handoff(ProcessContext&);
@@ -132,7 +131,6 @@ class ServerFront {
   bool awaits_erasure_ = false;  // its reminder runs
   server::Fullness message_fullness_;
   bool has_many_rows_ = false;
-  bool has_held_posts_ = false;
   // It has no timers, monitors or contacts that a passivation would end.
   bool only_serves_ = false;
   // These wait until everything is saved.

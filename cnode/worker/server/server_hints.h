@@ -9,7 +9,7 @@
 
 namespace supervisorring::server {
 
-enum class Hint : std::uint8_t { transient_state, unsaved_posts, saved_failure };
+enum class Hint : std::uint8_t { transient_state, saved_failure };
 // Returns true once for each hint and module. It is thread-safe.
 bool claim_hint(Hint, const Term& module);
 

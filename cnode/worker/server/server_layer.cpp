@@ -318,15 +318,7 @@ bool ServerLayer::postpone(std::chrono::milliseconds delay) {
 // A suspended setup() is still part of the activation.
 void ServerLayer::hold_posts() {
   if (posts_ != Posts::held) return;
-  for (TablePost& each : std::exchange(job_.activation_posts, {})) {
-    if (stored_ == Stored::nothing && !std::holds_alternative<table::Clear>(each)) {
-      server_report::PostHeld post;
-      if (const auto* const timer = std::get_if<table::Set>(&each))
-        post.due_in = std::max(timer->due - wall_time(strand_), {});
-      report_.emplace_back(post);
-    }
-    held_.push_back(std::move(each));
-  }
+  for (TablePost& each : std::exchange(job_.activation_posts, {})) held_.push_back(std::move(each));
   if (!strand_.is_suspended()) posts_ = Posts::staged;
 }
 
@@ -476,6 +468,12 @@ void ServerLayer::step(GenServer& worker) {
   has_stepped_ = true;
   // With a fresh snapshot, the record's version is never below that of a row.
   if (staged_rows_) force_save();
+  // The posts of the activation count as a change of the first request. Any other step would bring
+  // back a server that has deleted itself.
+  const auto adds_row = [](const auto& post) {
+    return !std::holds_alternative<table::Clear>(post);
+  };
+  if (job_.began && stored_ != Stored::state && std::ranges::any_of(held_, adds_row)) force_save();
   const bool only_read = job_.reads && !job_.may_change && !job_.must_save;
   std::optional<TermOrSnapshot> state;
   if (!only_read) state = state_after_handler(worker);

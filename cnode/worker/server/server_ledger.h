@@ -132,7 +132,6 @@ class ServerLedger {
   bool is_deleted() const { return requests_.is_deleted(); }
   // It is marked as deleted only because it has written without having a state.
   bool is_blank() const { return is_blank_ && is_deleted(); }
-  bool has_had_state() const { return (is_stored_ || unsaved_ == Unsaved::change) && !is_blank(); }
   bool has_unsaved_rows() const { return unsaved_rows_ != nullptr; }
   server::Fullness fullness() const;
   WallMs last_expiry() const { return requests_.last_expiry(); }

@@ -97,10 +97,6 @@ struct SlowRequest {
 struct Crashed {
   Term reason;
 };
-// A timer or message of the activation waits for the first saved state.
-struct PostHeld {
-  std::optional<std::chrono::milliseconds> due_in;  // of a timer
-};
 // The server is to end once everything is saved.
 struct StopAsked {
   Term reason;
@@ -108,10 +104,10 @@ struct StopAsked {
 // A crash ends the child at once, so this is the last chance to report its load.
 struct Ending {};
 
-using Any = std::variant<Loaded, Activated, Step, Answered, DispatcherAnswered, FailIfOpen,
-                         FailDeferred, RowsEdited, RowsErased, OwnRowsChanged, InnerCallsMade,
-                         InnerReply, EffectsAdded, CastBegun, CastDone, HandlerSuspended,
-                         SlowRequest, Crashed, PostHeld, StopAsked, Ending>;
+using Any =
+    std::variant<Loaded, Activated, Step, Answered, DispatcherAnswered, FailIfOpen, FailDeferred,
+                 RowsEdited, RowsErased, OwnRowsChanged, InnerCallsMade, InnerReply, EffectsAdded,
+                 CastBegun, CastDone, HandlerSuspended, SlowRequest, Crashed, StopAsked, Ending>;
 
 }  // namespace server_report
 

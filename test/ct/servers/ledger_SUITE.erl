@@ -17,7 +17,7 @@ all() ->
      a_reused_key_is_refused, a_deferred_call_is_saved_as_lost, a_failure_is_kept_in_memory,
      a_failure_after_an_inner_call_is_saved, only_a_refusal_of_the_store_fails_the_callers,
      an_overloaded_ledger_refuses_at_once, a_change_by_activate_waits_for_the_first_step,
-     posts_are_saved_or_undone_with_their_step, posts_of_an_activation_wait_for_a_state,
+     posts_are_saved_or_undone_with_their_step, posts_of_an_activation_wait_for_a_request,
      an_erasure_waits_for_the_next_write, a_deleted_record_lasts_as_long_as_its_replies,
      a_record_of_another_format_is_refused].
 
@@ -153,10 +153,11 @@ posts_are_saved_or_undone_with_their_step(_Config) ->
     ?assertEqual("mt", kinds_of_rows(?LEDGER:step(none, unchanged, Staged))),
     ?assertEqual("", kinds_of_rows(?LEDGER:step(none, snapshot(1), ?LEDGER:roll_back(Staged)))).
 
-posts_of_an_activation_wait_for_a_state(_Config) ->
+posts_of_an_activation_wait_for_a_request(_Config) ->
     Held = ?LEDGER:activated(unchanged, snapshot(0), ?LEDGER:hold([schedule()], ?NOW, new())),
     Read = ?LEDGER:step(none, unchanged, Held),
-    ?assertEqual({none, true}, {take_write(Read), ?LEDGER:holds_posts(Read)}),
+    ?assertEqual(none, take_write(Read)),
+    ?assertEqual("t", kinds_of_rows(?LEDGER:step(none, unchanged, ?LEDGER:save_held(Read)))),
     ?assertEqual("t", kinds_of_rows(?LEDGER:step(none, snapshot(1), Read))).
 
 an_erasure_waits_for_the_next_write(_Config) ->

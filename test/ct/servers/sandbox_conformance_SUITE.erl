@@ -26,7 +26,7 @@ of_servers() ->
 of_messages() ->
     [a_failed_handler_sends_nothing, a_timer_wakes_its_server, a_due_timer_can_be_cancelled,
      a_removed_server_still_tells, a_deleted_server_still_tells,
-     a_sender_that_cannot_start_is_not_removed, an_activation_posts_with_the_first_write,
+     a_sender_that_cannot_start_is_not_removed, an_activation_posts_with_the_first_request,
      an_activation_leaves_a_timer_its_time, a_full_backlog_fails_the_sender, bad_input_is_named].
 
 init_per_group(Group, Config) -> scripted_kit:init_per_group(Group, Config).
@@ -63,7 +63,7 @@ a_due_timer_can_be_cancelled(Config) -> messages(?FUNCTION_NAME, Config).
 a_removed_server_still_tells(Config) -> messages(?FUNCTION_NAME, Config).
 a_deleted_server_still_tells(Config) -> messages(?FUNCTION_NAME, Config).
 a_sender_that_cannot_start_is_not_removed(Config) -> messages(?FUNCTION_NAME, Config).
-an_activation_posts_with_the_first_write(Config) -> messages(?FUNCTION_NAME, Config).
+an_activation_posts_with_the_first_request(Config) -> messages(?FUNCTION_NAME, Config).
 an_activation_leaves_a_timer_its_time(Config) -> messages(?FUNCTION_NAME, Config).
 a_full_backlog_fails_the_sender(Config) -> messages(?FUNCTION_NAME, Config).
 bad_input_is_named(Config) -> messages(?FUNCTION_NAME, Config).

@@ -22,9 +22,8 @@ groups() ->
     Cases = [a_failure_after_inner_calls_is_remembered, inner_entries_go_with_the_outer_call,
              a_saved_key_frees_the_inner_replies, effects_outlast_their_handler,
              functions_for_plain_children_are_harmless, a_consistent_read_leaves_nothing,
-             a_reused_key_is_refused],
-    [{embedded, Cases ++ [a_failed_activation_is_logged_and_counted,
-                          a_timer_that_cannot_fire_is_logged, a_misspelt_module_is_named]},
+             a_reused_key_is_refused, posts_of_an_activation_count_as_a_change],
+    [{embedded, Cases ++ [a_failed_activation_is_logged_and_counted, a_misspelt_module_is_named]},
      {postgres, Cases}].
 
 init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
@@ -144,11 +143,17 @@ a_failed_activation_is_logged_and_counted(Config) ->
          supervisorring:remove_child(Sup, Id)
      end) || Callback <- [init, activate]].
 
-a_timer_that_cannot_fire_is_logged(Config) ->
-    each(Config, ?LOGGED, lasting, fun({Sup, _}) ->
-        0 = run(scripted(Sup, init, [{every, tick, 10, []}]), []),
-        eventually(fun() -> length(logged([Sup, "it has no saved state"])) end, 1)
-    end).
+%% A periodic job never ran, since no request had changed its state.
+posts_of_an_activation_count_as_a_change(Config) ->
+    [each(Config, lasting, fun({Sup, _} = Target) ->
+         Job = scripted(Sup, Callback, [{every, tick, 10, [{tell, Target, [{add, 1}]}]}]),
+         ok = Start(Job),
+         eventually(fun() -> run(Target, []) >= 3 end, true),
+         ok = supervisorring:remove_child(Sup, Job)
+     end) || {Callback, Start} <- [{init, fun(Id) -> 0 = run(Id, []), ok end},
+                                   {activate, fun({Sup, _} = Id) ->
+                                                  supervisorring:cast(Sup, Id, {run, []})
+                                              end}]].
 
 a_misspelt_module_is_named(Config) ->
     Member = proplists:get_value(member, Config),

@@ -24,7 +24,7 @@ groups() ->
              a_due_timer_can_be_cancelled, a_deleted_server_still_tells,
              a_removed_server_still_tells, a_sender_that_cannot_start_is_not_removed,
              a_dead_letter_is_retried_or_dropped, a_twin_takes_over_from_a_backup, format_1_loads,
-             a_repeat_counts_once, an_activation_posts_with_the_first_write,
+             a_repeat_counts_once, an_activation_posts_with_the_first_request,
              an_activation_leaves_a_timer_its_time, a_message_is_done_after_its_continuations],
     [{embedded, Cases ++ [a_full_backlog_fails_the_sender, bad_input_is_named,
                           an_activation_revives_no_deleted_server,
@@ -131,22 +131,20 @@ a_timer_wakes_its_server(Config) ->
         ?assertEqual({2, []}, {run(Id, []), list(Id)})
     end).
 
-an_activation_posts_with_the_first_write(Config) ->
+an_activation_posts_with_the_first_request(Config) ->
     [each(Config, lasting, fun({Sup, _} = Target) ->
          Steps = [{every, a, ?DAY, []}, {every, b, ?DAY, []}, {tell, Target, [{digit, 1}]}],
-         [Id, Confirmed] = [scripted(Sup, Callback, Steps) || _ <- [1, 2]],
+         [Id, Read] = [scripted(Sup, Callback, Steps) || _ <- [1, 2]],
          ?assertExit(_, run(Id, [{cancel, a}, raise])),
-         ?assertEqual({0, []}, {run(Id, []), stored(Id)}),
+         ?assertEqual([], stored(Id)),
          run(Id, [{cancel, b}, {tell, Target, [{digit, 2}]}]),
          await_count(Target, 12),
-         0 = supervisorring:call(Sup, Confirmed, {run, []}, [{consistent, true}, {timeout, 30000}]),
-         ?assertEqual([], list(Confirmed)),
-         run(Confirmed, [{add, 1}]),
+         0 = run(Read, []),
          await_count(Target, 121),
-         ?assertEqual([[a], [a, b]], [timer_names(Id), timer_names(Confirmed)]),
+         ?assertEqual([[a], [a, b]], [timer_names(Id), timer_names(Read)]),
          run(Id, [delete]),
-         ?assertEqual({0, []}, {run(Id, []), timer_names(Id)}),
-         ?assertEqual({1, [a, b]}, {run(Id, [{add, 1}]), timer_names(Id)})
+         ?assertEqual([], timer_names(Id)),
+         ?assertEqual({0, [a, b]}, {run(Id, []), timer_names(Id)})
      end) || Callback <- [init, activate, continue]].
 
 %% The activation that a timer causes would otherwise put it off for ever.

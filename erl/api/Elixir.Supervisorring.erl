@@ -56,7 +56,8 @@
                 | {max_active, pos_integer() | infinity}
                 | {persist, boolean()}.
 %% An option of a supervisor. Only `name' is required, and the first of several atoms is the
-%% default. With `persist: false' the supervisor starts empty unless another node runs it.
+%% default, but a plain child without `migrate' or `save_state' has `handoff: :stop_first'.
+%% With `persist: false' the supervisor starts empty unless another node runs it.
 %% `on_demand:' names a `Supervisorring.Server' or a C++ class, whose children start with their
 %% first request. With it, `on_crash_loop:' defaults to `:backoff'.
 

@@ -56,7 +56,8 @@
 %% OTP's flag map, and `members'. `max_children': so many are started on one member when it is asked
 %% to; those that come over from other members run all the same. `rebalance': when added children
 %% move, as soon as a member joins (the default), or only when theirs is drained, leaves or dies.
-%% `handoff => stop_first': a child that moves is terminated before its new instance starts.
+%% `handoff => stop_first': a child that moves is terminated before its new instance starts. That is
+%% the default for a plain child without `migrate' or `save_state', and `start_first' for others.
 %% `on_crash_loop => backoff': the intensity is counted for each child, and one that exceeds it
 %% restarts with exponential backoff instead of ending the supervisor.
 %% `persist => false': it starts without children and checkpoints, unless another member runs it.

@@ -94,7 +94,10 @@ ask_module({_Id, _Type, [Module]}, Function, Pids) ->
     case erlang:function_exported(Module, Function, 2) of
         true -> apply(Module, Function, Pids);
         false when Loaded =/= {module, Module} -> without_module(Module, Function, Pids);
-        false -> is_server(Module) orelse tell_once(Module, Function), ?RAN(none)
+        false ->
+            _ = [supervisorring_transfer:note_no_migrate(Module)
+                 || Function =:= migrate, not is_server(Module)],
+            ?RAN(none)
     end;
 ask_module(_Child, _Function, _Pids) -> ?RAN(none).
 
@@ -111,24 +114,12 @@ without_module(Module, Function, Pids) ->
 is_server(Module) ->
     lists:member({behaviour, [supervisorring_server]}, Module:module_info(attributes)).
 
-%% Many children have no state to speak of. For those that have, this is the only hint.
-tell_once(Module, migrate) ->
-    case persistent_term:get({?MODULE, Module}, new) of
-        told -> ok;
-        new ->
-            persistent_term:put({?MODULE, Module}, told),
-            logger:notice("supervisorring: ~tp has no migrate/2: when its children move, they keep "
-                          "only what they have saved in a checkpoint", [Module])
-    end;
-tell_once(_Module, conflict) ->
-    ok.
-
 %% Options are named as Elixir's supervisors name them, with their defaults.
 -spec init([option()]) -> {ok, {supervisorring:flags(), [supervisorring:child_spec()]}}.
 init(Options) ->
     Given = maps:remove(name, maps:from_list(supervisorring_typed:without_blanks(Options))),
     Plain = #{strategy => one_for_one, max_restarts => 3, max_seconds => 5, members => all,
-              max_children => infinity, rebalance => join, handoff => start_first,
+              max_children => infinity, rebalance => join, handoff => undefined,
               on_crash_loop => escalate, persist => true, children => []},
     Defaults = case Given of
                    #{on_demand := Module} ->

@@ -12,8 +12,8 @@
 -include("../supervisorring.hrl").
 
 -export([start/2, suspend/3, transfer/4, resume/1, retire/3, passivate/1]).
--export([may_migrate/2, conflict_or_migrate/4, conflict_or_keep/4]).
--export([runner/2]).
+-export([may_migrate/2, process_may_migrate/2, conflict_or_migrate/4, conflict_or_keep/4]).
+-export([note_no_migrate/1, runner/2]).
 
 -type call() :: supervisorring_protocol:callback().
 
@@ -143,6 +143,27 @@ may_migrate(Module, Modules) ->
     has_migrate(Module, 3) andalso
         (not lists:member(migrate, defaults(Module)) orelse
              may_migrate(supervisorring_plain, Modules)).
+
+%% The same for a BEAM process, whose module is missing while it is being compiled.
+-spec process_may_migrate(module(), [module()] | dynamic) -> boolean() | unknown.
+process_may_migrate(Module, Modules) ->
+    Needed = case Modules of [OfChild] -> [Module, OfChild]; _ -> [Module] end,
+    case lists:all(fun supervisorring_code:is_loaded/1, Needed) of
+        true ->
+            May = may_migrate(Module, Modules),
+            _ = [note_no_migrate(OfChild) || not May, [OfChild] <- [Modules],
+                                             not has_migrate(OfChild, 2)],
+            May;
+        false ->
+            unknown
+    end.
+
+%% Many children have no state to speak of. For those that have, this is the only hint.
+-spec note_no_migrate(module()) -> ok.
+note_no_migrate(Module) ->
+    supervisorring_once:log({no_migrate, Module}, notice,
+                            "~tp has no migrate/2: when its children move, they keep only what "
+                            "they have saved in a checkpoint", [Module]).
 
 %% These two settle a merge. A C node calls them on the BEAM of `Kept'. Here `Other' has the longer
 %% history, so a child's migrate/2 also stands in for its conflict/2.

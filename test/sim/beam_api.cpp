@@ -188,6 +188,10 @@ void define_beam_api(Node& node, const ShimPtr& shim) {
         done(Term::binary(external_form(arguments[0], HashFormat::minor_version_1)));
       });
   if (shim->config.is_on_demand()) return;
+  node.define_function("supervisorring_transfer", "process_may_migrate", 2,
+                       [shim](ProcessContext&, const std::vector<Term>&, const RpcDone& done) {
+                         done(Term::boolean(shim->config.migrates));
+                       });
   for (const char* const name : {"migrate", "conflict"}) {
     if (name == std::string_view("migrate") && !shim->config.migrates) continue;
     node.define_function(

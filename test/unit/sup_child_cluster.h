@@ -35,7 +35,7 @@ class ChildManagerCluster : public testing::Test {
     std::vector<std::string> reports;
     int fresh_starts = 0;
     bool fail_starts = false, fail_migrate = false, no_pause = false, slow_candidates = false;
-    bool alive = true, slow_starts = false;
+    bool alive = true, slow_starts = false, ignores_starts = false;
     std::vector<StartToken> starts;         // the slow ones
     std::optional<handoff::Verb> withheld;  // commands of this kind wait for run_withheld()
     std::vector<handoff::Command> commands;
@@ -285,6 +285,7 @@ class ChildManagerCluster : public testing::Test {
     const std::string id = to_text(e.spec->id);
     if (m.slow_starts) return m.starts.push_back(e.token);
     if (m.fail_starts) return m.sup->start_failed(e.token, atom("broken"), now);
+    if (m.ignores_starts) return m.sup->started(e.token, atom("undefined"), now);
     ++m.fresh_starts;
     m.state[id] = 0;
     m.sup->started(e.token, new_pid(m), now);

@@ -40,8 +40,9 @@ struct SupervisorSpec {
   Term members = atom("all");
   // So many children are started on one node when it is asked to; a number, or `infinity`
   Term max_children = atom("infinity");
-  // `stop_first`: a child that moves is terminated before its new instance starts
-  Term handoff = atom("start_first");
+  // `stop_first`: a child that moves is terminated before its new instance starts. By default that
+  // holds for a plain child without `migrate` and save_state(), and `start_first` for any other.
+  Term handoff = atom("nil");
   // `backoff`: the intensity is counted for each child, and one that exceeds it restarts with
   // exponential backoff instead of ending the supervisor. By default `escalate`, and `backoff` with
   // `on_demand`

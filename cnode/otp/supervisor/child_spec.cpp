@@ -243,7 +243,7 @@ Term to_child_record(const ChildSpec& spec, const Term& pid) {
 OrReason<SupervisorFlags> check_flags(const Term& flags) {
   Term strategy = atom("one_for_one"), intensity = integer(1), period = integer(5),
        auto_shutdown = atom("never"), members = atom("all"), max_children = atom("infinity"),
-       rebalance = atom("join"), handoff = atom("start_first"), on_crash_loop = atom("escalate");
+       rebalance = atom("join"), handoff = atom("nil"), on_crash_loop = atom("escalate");
   if (flags.is_tuple(3)) {
     strategy = flags[0], intensity = flags[1], period = flags[2];
   } else if (flags.is_map()) {
@@ -275,7 +275,8 @@ OrReason<SupervisorFlags> check_flags(const Term& flags) {
   else if (!max_children.is_atom("infinity")) return fault("invalid_max_children", max_children);
   if (!read_name(rebalance, kRebalances, out.rebalance))
     return fault("invalid_rebalance", rebalance);
-  if (!read_name(handoff, kHandoffOrders, out.handoff)) return fault("invalid_handoff", handoff);
+  if (!handoff.is_atom("nil") && !read_name(handoff, kHandoffOrders, out.handoff.emplace()))
+    return fault("invalid_handoff", handoff);
   if (!read_name(on_crash_loop, kOnCrashLoops, out.on_crash_loop))
     return fault("invalid_on_crash_loop", on_crash_loop);
   if (auto wrong = read_on_demand(flags, out.on_demand)) return *wrong;
@@ -293,8 +294,7 @@ Term to_term(const SupervisorFlags& flags) {
     pairs.emplace_back(atom("max_children"), Term::unsigned_integer(*flags.max_children));
   if (flags.rebalance != Rebalance::join)
     pairs.emplace_back(atom("rebalance"), name_of(kRebalances, flags.rebalance));
-  if (flags.handoff != HandoffOrder::start_first)
-    pairs.emplace_back(atom("handoff"), name_of(kHandoffOrders, flags.handoff));
+  if (flags.handoff) pairs.emplace_back(atom("handoff"), name_of(kHandoffOrders, *flags.handoff));
   if (flags.on_crash_loop != OnCrashLoop::escalate || flags.on_demand)
     pairs.emplace_back(atom("on_crash_loop"), name_of(kOnCrashLoops, flags.on_crash_loop));
   if (const auto& on_demand = flags.on_demand) {

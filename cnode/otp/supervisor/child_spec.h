@@ -143,7 +143,7 @@ struct SupervisorFlags {
   OwnerSet members = {};
   std::optional<std::uint64_t> max_children = {};  // nullopt: any number
   Rebalance rebalance = Rebalance::join;
-  HandoffOrder handoff = HandoffOrder::start_first;
+  std::optional<HandoffOrder> handoff;  // Without a choice, it depends on the child.
   OnCrashLoop on_crash_loop = OnCrashLoop::escalate;
   std::optional<OnDemand> on_demand = {};
 };

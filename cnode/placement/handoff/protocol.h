@@ -181,9 +181,13 @@ struct WritePiece {
   Term pid;
   Piece piece;
 };
+// Finds out whether migrate or save_state() can carry the state of the running instance.
+struct Inspect {
+  Instance instance;
+};
 
 using Verb = std::variant<Pause, Transfer, Stop, Resume, Retire, Start, Adopt, Absorb, Discard,
-                          Passivate, AwaitReplies, ReadPiece, WritePiece>;
+                          Passivate, AwaitReplies, ReadPiece, WritePiece, Inspect>;
 
 struct Ticket {
   Side side;
@@ -208,7 +212,8 @@ struct Done {
   bool owes_replies = false;           // Pause: it is a server with deferred replies open
   bool is_held = false;                // Start: as in Started
   History history = {};                // Pause
-  bool leaves_state = false;  // Transfer: nothing carries the state, although there is a migrate
+  bool leaves_state = false;     // Transfer: nothing carries the state, although there is a migrate
+  bool carries_nothing = false;  // Inspect
 };
 
 // ---- effects ---------------------------------------------------------------------------------

@@ -40,6 +40,12 @@ void Source::begin(Plan plan, Instant now) {
   // A C++ child merges the saved state itself. A shadow could not have its registered name.
   if (handoff.plan.purpose == Purpose::replay && handoff.plan.instance.native)
     handoff.there = handoff.plan.instance;
+  if (handoff.plan.may_stop_first)
+    command(handoff, Phase::inspecting, Inspect{handoff.plan.instance});
+  else start(handoff, now);
+}
+
+void Source::start(Handoff& handoff, Instant now) {
   const bool asks = handoff.plan.order == Order::stop_first && handoff.plan.target != self_ &&
                     handoff.plan.peer == Peer::current;
   if (asks) offer(handoff, Intent::ask, now);
@@ -448,6 +454,11 @@ void Source::done(const Ticket& ticket, const Done& done, Instant now) {
     return finish(handoff, now);
   }
   if (handoff.phase == Phase::awaiting_replies) return end_reply_wait(handoff);
+  if (handoff.phase == Phase::inspecting) {
+    if (done.carries_nothing) handoff.plan.order = Order::stop_first;
+    if (done.carries_nothing) handoff.plan.serves_during_setup = false;
+    return start(handoff, now);
+  }
   // A legacy member cannot be told to discard its instance, so that one runs on without the state.
   const bool goes_on = handoff.plan.peer == Peer::legacy && handoff.phase == Phase::transferring;
   if (done.error && goes_on) {
@@ -650,7 +661,8 @@ std::size_t Source::begun_since(Instant since, std::size_t limit) const {
 }
 
 std::string Source::doing(const Term& id) const {
-  static constexpr const char* kPhases[] = {"offered to ",
+  static constexpr const char* kPhases[] = {"about to be offered to ",
+                                            "offered to ",
                                             "offered to ",
                                             "queued for ",
                                             "waiting for its deferred replies before it moves to ",

@@ -6,6 +6,9 @@
 //   pause_first   pausing, offered, transferring, ready, committing, retiring
 //   stop_first    asking, pausing, stopping, offered, ready, committing, retiring
 //
+// Unless the user has chosen, a plain child begins with `inspecting`. It stops first if nothing can
+// carry its state, since it may save that in terminate, or hold a name that its successor needs.
+//
 // pause_first is for a child with checkpoints, which its new instance reads when it starts. If the
 // target runs the child already, the handoff becomes a merge. The target may be this member, which
 // replaces an instance by a fresh one.
@@ -92,7 +95,8 @@ struct Plan {
   bool serves_during_setup = false;
   // An instance that was stopped to get a new spec restarts with this one if that fails.
   std::optional<Term> former_spec = {};
-  bool is_fallback = false;  // as in Offer
+  bool is_fallback = false;     // as in Offer
+  bool may_stop_first = false;  // in place of `order`, if nothing can carry its state
 };
 
 struct Outcome {
@@ -168,6 +172,7 @@ class Source {
 
  private:
   enum class Phase : std::uint8_t {
+    inspecting,
     asking,
     offered,
     queued,
@@ -219,6 +224,7 @@ class Source {
   void report_state_left_behind(const Handoff&);
   void transferred(Handoff&, const Done&, Instant now);
 
+  void start(Handoff&, Instant now);
   void advance(Handoff&, Instant now);
   bool admit_or_queue(Handoff&, Instant now);
   void admit(Handoff&, Instant now);

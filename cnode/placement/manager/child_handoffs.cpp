@@ -249,6 +249,9 @@ void ChildHandoffs::begin_handoff(const Term& id, const Term& target, handoff::P
   plan.serves_during_setup = (is_heavy || (by_state && !plan.may_passivate)) &&
                              plan.order != Order::stop_first && purpose == Purpose::move &&
                              plan.peer == Peer::current;
+  // A legacy member starts its children by itself, so stopping first would gain nothing.
+  plan.may_stop_first = !local()->flags().handoff && !plan.on_demand && purpose == Purpose::move &&
+                        plan.peer == Peer::current;
   out_.begin(std::move(plan), now);
 }
 

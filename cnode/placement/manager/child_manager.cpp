@@ -287,6 +287,10 @@ void ChildManager::place(const Term& id, KnownChild& child, Instant now, bool ri
   if (const auto* const kept = fallbacks_.find(id); kept && kept->owner != *owner)
     fallbacks_.erase(id);
   if (before && before->is_atom() && *before != members_.self()) child.had_other_owner = true;
+  if (before && before != child.owner)
+    child.has_just_run_elsewhere = before->is_atom() && *before != members_.self() &&
+                                   !members_.is_up(*before) &&
+                                   !members_.leaving().contains(*before);
   if (children_.is_ours(&child))
     place_here(id, child, before ? std::optional(*before) : std::nullopt, now, ring_change);
   else place_elsewhere(id, child, now);
@@ -502,7 +506,10 @@ void ChildManager::handle_released(const Term& node, const PeerReleased& release
     deleted_elsewhere(released.id, now);
     fallbacks_.forget_crashes(released.id);
   }
-  if (starts_.stop_awaiting(released.id)) starts_.queue(released.id);
+  if (starts_.stop_awaiting(released.id)) {
+    if (KnownChild* const child = children_.find(released.id)) child->has_just_run_elsewhere = true;
+    starts_.queue(released.id);
+  }
   handoffs_.schedule().released(released.id);
 }
 

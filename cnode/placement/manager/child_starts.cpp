@@ -9,6 +9,9 @@
 
 namespace supervisorring {
 
+// `global` keeps the names of a silent node for up to 75 s with the default net_ticktime.
+constexpr Duration kIgnoreIsRetried = std::chrono::minutes(2);
+
 void ChildStarts::queue(const Term& id) {
   if (parts_.status.is_leaving) return;
   KnownChild* const child = parts_.children.find(id);
@@ -138,14 +141,24 @@ void ChildStarts::finish(const Term& id, const Term& result, Instant now) {
   const auto known = starting_.extract(id);
   const Start start = known ? known.mapped() : Start{now};
   durations_.add(now - start.began);
-  if (start.is_unwanted || read_start_answer(result).kind != StartAnswer::Kind::failed) {
+  const StartAnswer answer = read_start_answer(result);
+  // Such a child returns `ignore` when it finds the name of its old instance.
+  KnownChild* const child = parts_.children.find(id);
+  const Retries::Retry* const retry = parts_.retries.find(id);
+  const bool ignores_too_early = answer.kind == StartAnswer::Kind::started && answer.pid.is_nil() &&
+                                 child && child->has_just_run_elsewhere &&
+                                 (!retry || now - retry->since < kIgnoreIsRetried);
+  if (start.is_unwanted || (answer.kind != StartAnswer::Kind::failed && !ignores_too_early)) {
+    if (child) child->has_just_run_elsewhere = false;
     parts_.retries.erase(id);
     return;
   }
 
   ++failure_count_;
   const bool by_child = !start.is_refused;
-  const Term& error = result.is_tagged("error", 2) ? result[1] : result;
+  const Term error = ignores_too_early              ? atom("ignore")
+                     : result.is_tagged("error", 2) ? result[1]
+                                                    : result;
   const Term& reason = error.is_tuple(2) && error[1].is_tagged("child", 9) ? error[0] : error;
   parts_.retries.later({.id = id,
                         .why = "start failed: " + failure_summary(reason),

@@ -27,6 +27,7 @@ struct KnownChild {
   bool seen_here : 1 = false;       // it has run, or was about to, since it became ours
   bool waits_for_node : 1 = false;  // as its spec says
   bool had_other_owner : 1 = false;
+  bool has_just_run_elsewhere : 1 = false;  // and has not started here since
   bool is_placed : 1 = false;  // Its instance here comes from a list or a handoff, not a request.
   bool is_redefined : 1 = false;  // Its instance here may be of an earlier definition.
   bool in_table = false;          // false: it is not in the local supervisor's table

@@ -169,33 +169,58 @@ void Instances::transfer_between_c_nodes(ProcessContext& context, const Ticket& 
     if (!state->is_nil() || !view || view->spec.is_on_demand() || sup_.saved->has_state(ticket.id))
       return report(own, ticket, {.state = *state});
 
-    ask_for_migrate(own, view->spec, [this, ticket](ProcessContext& in, bool exists) {
-      report(in, ticket, {.leaves_state = exists});
-    });
+    ask_for_migrate(own, view->spec,
+                    [this, ticket](ProcessContext& in, std::optional<bool> exists) {
+                      report(in, ticket, {.leaves_state = exists == true});
+                    });
   };
   seal_native(context, native_, transfer.from.pid, NativeSeal::with_state,
               settings_.migrate_timeout(), sealed);
 }
 
 // Only a BEAM knows. A migrate function shows that the child has a state that should move with it.
-void Instances::ask_for_migrate(ProcessContext& context, const ChildSpec& spec,
-                                const std::function<void(ProcessContext&, bool exists)>& then) {
+// `then` gets nullopt if no BEAM could tell.
+void Instances::ask_for_migrate(
+    ProcessContext& context, const ChildSpec& spec,
+    const std::function<void(ProcessContext&, std::optional<bool>)>& then) {
   const Term question = tuple(sup_.module, spec.modules);
-  if (const auto known = has_migrate_.find(question); known != has_migrate_.end())
-    return then(context, known->second);
+  if (with_migrate_.contains(question)) return then(context, true);
   const auto beam = std::ranges::find_if(peers_.connected, [this](const auto& each) {
     return each.second.is_beam() && each.second.hello->runs(sup_.name) &&
            peers_.ring.is_up(each.first);
   });
-  if (beam == peers_.connected.end() || !sup_.module.is_atom()) return then(context, false);
+  const bool is_beam = settings_.host->kind() == MemberKind::beam;
+  if ((!is_beam && beam == peers_.connected.end()) || !sup_.module.is_atom())
+    return then(context, false);
 
-  context.erpc(beam->first, atom("supervisorring_transfer"), atom("may_migrate"),
+  context.erpc(is_beam ? context.node_name() : beam->first, atom("supervisorring_transfer"),
+               atom(is_native(spec.id) ? "may_migrate" : "process_may_migrate"),
                {sup_.module, spec.modules}, kAskTimeout,
                [this, question, then](ProcessContext& own, const CallResult& answer) {
-                 const bool exists = answer.ok && answer.value.is_atom("true");
-                 if (answer.ok) has_migrate_.emplace(question, exists);
-                 then(own, exists);
+                 if (!answer.ok || answer.value.is_atom("unknown")) return then(own, std::nullopt);
+                 if (answer.value.is_atom("true")) with_migrate_.insert(question);
+                 then(own, answer.value.is_atom("true"));
                });
+}
+
+// In doubt, both instances exist for a moment, so that a migrate can run.
+void Instances::run(ProcessContext& context, const Ticket& ticket,
+                    const handoff::Inspect& inspect) {
+  const auto view = sup_.local->find(ticket.id);
+  if (!view) return report(context, ticket, {});
+  const Term kind = tuple(view->spec.start[0], view->spec.modules);
+  if (inspect.instance.native && with_save_state_.contains(kind))
+    return report(context, ticket, {});
+
+  const auto previewed = [this, ticket, kind](ProcessContext& own, const CallResult& state) {
+    if (state.ok && !state.value.is_nil()) with_save_state_.insert(kind);
+    report(own, ticket, {.carries_nothing = state.ok && state.value.is_nil()});
+  };
+  ask_for_migrate(context, view->spec, [=, this](ProcessContext& own, std::optional<bool> exists) {
+    if (exists != false || !inspect.instance.native)
+      return report(own, ticket, {.carries_nothing = exists == false});
+    own.call(inspect.instance.pid, atom(kPreviewRequest), {kAskTimeout}, previewed);
+  });
 }
 
 // Where a BEAM takes part, a C++ child's state goes by the supervisor's function. Without one it

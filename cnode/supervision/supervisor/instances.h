@@ -98,13 +98,14 @@ class Instances {
   void run(ProcessContext&, const Ticket&, const handoff::AwaitReplies&);
   void run(ProcessContext&, const Ticket&, const handoff::ReadPiece&);
   void run(ProcessContext&, const Ticket&, const handoff::WritePiece&);
+  void run(ProcessContext&, const Ticket&, const handoff::Inspect&);
   void paused(ProcessContext&, const Ticket&, handoff::Done);
   void when_paused(ProcessContext&, const Term& pid, ProcessWork then);
   void halt(ProcessContext&, const Ticket&, const Term& pid);
   void transferred_on_beam(ProcessContext&, const Ticket&, handoff::Done);
   void transfer_between_c_nodes(ProcessContext&, const Ticket&, const handoff::Transfer&);
   void ask_for_migrate(ProcessContext&, const ChildSpec&,
-                       const std::function<void(ProcessContext&, bool exists)>& then);
+                       const std::function<void(ProcessContext&, std::optional<bool>)>& then);
   void absorbed(ProcessContext&, const Ticket&, const handoff::Absorb&, handoff::Callback);
   void call_on_target(ProcessContext&, const Ticket&, const handoff::Transfer&, handoff::Callback);
   void seal_without_callback(ProcessContext&, const Ticket&, const handoff::Transfer&);
@@ -163,8 +164,10 @@ class Instances {
     Term cause;
     Instant until;
   };
-  std::unordered_map<Term, Warning> warned_;    // by pid
-  std::unordered_map<Term, bool> has_migrate_;  // by {SupervisorModule, ChildModules}
+  std::unordered_map<Term, Warning> warned_;  // by pid
+  // The kinds of children that have shown a migrate, and a save_state(). Any other is asked again,
+  // since a reload may add one.
+  std::unordered_set<Term> with_migrate_, with_save_state_;
   std::size_t passing_on_ = 0;
 };
 

@@ -17,7 +17,7 @@ all() ->
      a_child_ignored_at_its_restart_is_kept_undefined,
      a_child_that_does_not_start_again_ends_its_supervisor,
      a_child_that_cannot_start_at_a_take_over_is_tried_again,
-     a_child_that_is_ignored_at_a_take_over_is_kept_undefined,
+     a_child_that_is_ignored_at_a_take_over_is_tried_again,
      a_fault_names_the_child, a_start_that_hangs_can_be_ended,
      a_stuck_child_is_dead_at_once_and_shown, a_stuck_child_is_killed_after_its_shutdown_time,
      the_successor_of_a_stuck_child_waits_for_it, a_start_that_waits_can_be_ended].
@@ -154,11 +154,13 @@ a_child_that_cannot_start_at_a_take_over_is_tried_again(Config) ->
     says(File, run),
     eventually(Config, fun() -> is_pid(ask(Node, whereis, [?SUP, Id])) end, true, 15000).
 
-a_child_that_is_ignored_at_a_take_over_is_kept_undefined(Config) ->
+a_child_that_is_ignored_at_a_take_over_is_tried_again(Config) ->
     File = says(Config, run),
     {_, Node, [Id | _]} = taken_over(Config, File, ignore),
     eventually(Config, fun() -> lists:keyfind(Id, 1, ask(Node, which_children, [?SUP])) end,
-               {Id, undefined, worker, [odd_start]}, 10000).
+               {Id, restarting, worker, [odd_start]}, 10000),
+    says(File, run),
+    eventually(Config, fun() -> is_pid(ask(Node, whereis, [?SUP, Id])) end, true, 15000).
 
 %% Two members, children on both; then the file says How, and one member is killed. What is left,
 %% and the ids that were not there.

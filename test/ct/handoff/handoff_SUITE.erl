@@ -22,6 +22,7 @@ all() ->
      only_otp_processes_are_suspended_whatever_they_are_doing,
      stop_first_terminates_before_it_starts, stop_first_restarts_at_the_source_after_a_failure,
      a_pause_counts_toward_no_shutdown_timeout, stop_first_reports_a_killed_instance,
+     a_child_without_migrate_stops_first,
      a_member_that_boots_fails_no_start, a_pause_counts_toward_no_leave_timeout].
 
 start_child_during_a_drain_finds_the_child(_Config) ->
@@ -151,6 +152,20 @@ stop_first_restarts_at_the_source_after_a_failure(Config) ->
     fault(A, none),
     await_all_on(A),
     assert_counts(A, ones()).
+
+%% It loaded its file before the old instance had written it. The spec hides its migrate/2.
+a_child_without_migrate_stops_first(Config) ->
+    Way = {file, directory(Config, "unchosen")},
+    [A, B] = Members = dropin_kit:members(["a", "b"]),
+    [run(Member, []) || Member <- Members],
+    in(A, fun() ->
+        [{{ok, _}, 1} = {supervisorring:start_child(?SUP, Spec#{modules => [gen_server]}),
+                         supervisorring:call(?SUP, Id, increment)}
+         || Id <- ?IDS, Spec <- [handoff_child:spec(Id, Way)]]
+    end),
+    eventually(fun() -> length(lists:usort([node(Pid) || {_, Pid} <- children(A)])) end, 2, 15000),
+    Call = fun(Id) -> supervisorring:call(?SUP, Id, increment, 15000), 1 end,
+    assert_counts(A, while_draining(A, B, Call)).
 
 a_pause_counts_toward_no_shutdown_timeout(Config) ->
     Dir = directory(Config, "paused"),

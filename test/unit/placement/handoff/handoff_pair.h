@@ -18,8 +18,8 @@ inline constexpr const char* kStepNames[] = {"offer",   "commit", "open",    "ab
                                              "piece",   "vacant", "started", "running",
                                              "refused", "taken",  "next"};
 inline constexpr const char* kVerbNames[] = {
-    "Pause",  "Transfer", "Stop",      "Resume",       "Retire",    "Start",     "Adopt",
-    "Absorb", "Discard",  "Passivate", "AwaitReplies", "ReadPiece", "WritePiece"};
+    "Pause",  "Transfer", "Stop",      "Resume",       "Retire",    "Start",      "Adopt",
+    "Absorb", "Discard",  "Passivate", "AwaitReplies", "ReadPiece", "WritePiece", "Inspect"};
 
 struct FakeSavedStates : SavedStates {
   Standing standing(const Term&) const override { return stands; }
@@ -180,6 +180,7 @@ class HandoffPair {
                 .history = m.history};
   }
   std::optional<Done> run(Member&, const AwaitReplies&) { return Done{}; }
+  std::optional<Done> run(Member&, const Inspect&) { return Done{.carries_nothing = true}; }
   std::optional<Done> run(Member& m, const Passivate&) {
     if (idle) m.pid = Term();
     return Done{.idle = idle};

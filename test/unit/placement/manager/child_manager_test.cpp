@@ -42,6 +42,26 @@ TEST_P(PlacedChildren,
   EXPECT_EQ(fresh_starts(), 1000 + lost_children);
 }
 
+// Its start function has found the `global` name of the instance on the frozen member.
+TEST_P(PlacedChildren, AChildThatIgnoresAfterAFailoverIsTriedAgain) {
+  start(20, {"a", "b"});
+  at("a").ignores_starts = true;
+  kill("b");
+  down("b", {"a"});
+  EXPECT_FALSE(at("a").manager->starts().failing_starts().empty());
+
+  at("a").ignores_starts = false;
+  wait(std::chrono::seconds(5));
+  expect_each_once_where_it_belongs({"a"});
+}
+
+TEST_P(PlacedChildren, AChildThatIgnoresAtItsFirstStartStaysDown) {
+  with_children(3);
+  add("a").ignores_starts = true;
+  ring({"a"});
+  EXPECT_TRUE(at("a").manager->starts().failing_starts().empty());
+}
+
 // It may have been deleted there meanwhile, and may come again.
 TEST_P(PlacedChildren, TheMembersListIsAskedForAChildWhenItStarts) {
   with_children(3);

@@ -13,7 +13,8 @@ namespace {
 constexpr std::chrono::seconds kAwaitView{10};
 
 admin::Refusal refused_as_strict(const std::string& why) {
-  return {ExitStatus::bad_input, "no backup is written, because " + why};
+  return {ExitStatus::bad_input,
+          "no backup is written, because " + why + "; --no-strict writes one anyway"};
 }
 
 void refuse_beside_another_cluster(StoreClient& store, const AdminOptions& options) {

@@ -10,7 +10,7 @@ namespace supervisorring {
 struct BackupOptions {
   AdminOptions node;
   std::string path;
-  bool strict = false;  // A backup that should not take the place of an earlier one fails.
+  bool strict = true;  // A backup that should not take the place of an earlier one fails.
 };
 
 ExitStatus backup(const BackupOptions&, std::ostream& out, std::ostream& errors);

@@ -112,7 +112,8 @@ a_restored_cluster_stays_apart(Config) ->
     ?assertEqual([1001, 1001], [call(Staging, Id, {add, 1}) || Id <- [1, 2]]),
     ?assertNot(has(ring_cluster:status(node_name("a")), "PAUSED")),
 
-    ?assertMatch({0, _}, command(Node, ["backup", embedded_kit:backup_file(Config)])),
+    ?assertMatch({0, _},
+                 command(Node, ["backup", embedded_kit:backup_file(Config), "--no-strict"])),
     ?assert(abs(status(Staging, last_backup) - os:system_time(second)) < 60).
 
 an_empty_cluster_joins_a_restored_one(Config) ->

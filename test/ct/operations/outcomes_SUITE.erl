@@ -281,7 +281,7 @@ detail(Sup, Cause) -> proplists:get_value(Cause, problems(Sup), <<>>).
 backup(Config) ->
     Name = integer_to_list(erlang:unique_integer([positive])),
     File = filename:join(proplists:get_value(priv_dir, Config), Name),
-    {0, _} = ringnode(["backup", File]),
+    {0, _} = ringnode(["backup", "--no-strict", File]),
     File.
 
 ringnode(Command) -> ring_cluster:command(node_name("a"), Command).

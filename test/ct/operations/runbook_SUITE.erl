@@ -256,7 +256,7 @@ old_disks_start_beside_a_restored_cluster(_Config) ->
     Old = [Lone, voters_kit:begin_start("app6", [Lone], ?PRODUCTION)],
     embedded_kit:await_ready(Lone),
     ?assertMatch({10, _}, ring_cluster:command(node_name("app5"),
-                                               words("backup --strict old.backup"))),
+                                               words("backup old.backup"))),
     New = voters_kit:begin_start("app9", Old, ?PRODUCTION),
     await_output("ringnode status --name app@10.0.0.9", "this node joins neither"),
     ?assertEqual([3], add_to_all(First)),
@@ -277,7 +277,15 @@ the_timer_keeps_the_last_good_backups(_Config) ->
 
     [1] = add_to_all(Survivor),
     ?assert(has(run_backup_service(Folder), "15 states")),
-    ["ring-20010102T000000Z.backup", _New] = Kept = filelib:wildcard("*", Folder),
+    ["ring-20010102T000000Z.backup", _New] = filelib:wildcard("*", Folder),
+    [begin
+         timer:sleep(1000),  % The name of a file has seconds.
+         Before = filelib:wildcard("*", Folder),
+         ?assert(has(run_backup_service(Folder, Keep), Said)),
+         ?assertMatch([_], filelib:wildcard("*", Folder) -- Before),
+         ?assertEqual([], Before -- filelib:wildcard("*", Folder))
+     end || {Keep, Said} <- [{"0", "15 states"}, {"-1", "be a number"}, {"", "be a number"}]],
+    Kept = filelib:wildcard("*", Folder),
 
     ring_cluster:kill_together(Lost),
     await_output("ringnode status --name app@10.0.0.4", "1 of 3 voters is up"),
@@ -285,16 +293,19 @@ the_timer_keeps_the_last_good_backups(_Config) ->
     ?assertEqual(Kept, filelib:wildcard("*", Folder)).
 
 %% Runs the unit's commands as systemd does, which stops at the first that fails.
-run_backup_service(Folder) ->
+run_backup_service(Folder) -> run_backup_service(Folder, "2").
+
+run_backup_service(Folder, Keep) ->
     Unit = filename:join(ring_cluster:root(), "cnode/program/package/ringnode-backup.service"),
     {ok, Text} = file:read_file(Unit),
-    Plain = re:replace(string:replace(Text, "\\\n", " "), "([$%])\\1", "\\1", [global]),
+    Plain = re:replace(string:replace(Text, "\\\n", " ", all), "([$%])\\1", "\\1", [global]),
     {match, Commands} = re:run(Plain, "^ExecStart\\w*=(.*)",
                                [global, multiline, {capture, [1], list}]),
     Flags = lists:concat(["--name ", node_name("app4"), " --cookie-file ",
                           ring_cluster:cookie_file()]),
-    os:cmd(lists:concat(["cd '", Folder, "' && export KEEP_BACKUPS=2 BACKUP_FLAGS='", Flags,
-                         "' PATH='", filename:dirname(ring_cluster:executable()), "':$PATH"
+    os:cmd(lists:concat(["cd '", Folder, "' && export KEEP_BACKUPS=", Keep,
+                         " BACKUP_FLAGS='", Flags, "' PATH='",
+                         filename:dirname(ring_cluster:executable()), "':$PATH"
                          | [" && " ++ Command || [Command] <- Commands]])).
 
 %% Three BEAMs with the README's settings. The node appN stands for the page's app@10.0.0.N.
@@ -329,7 +340,7 @@ pause_beside(Release) ->
     server_kit:supervise(A, [{name, games}]),
     release_kit:c_node(Release, "x", games, Node),
     server_kit:await_owners(A, games, ["a", "x"]),
-    {0, _} = ringnode("backup ring.backup"),
+    {0, _} = ringnode("backup --no-strict ring.backup"),
     [?assertMatch({0, _}, ringnode(Command), Command)
      || Command <- ["restore --exact ring.backup", "restore --paused ring.backup", "pause"]],
     ?assert(has(ring_cluster:status(node_name("x")), "PAUSED: ")),

@@ -77,9 +77,9 @@ a_survivor_is_backed_up_with_a_warning(Config) ->
     ring_cluster:kill_together(Lost),
     [#{node := CopyNode} = Copy] = bank(["copy"], #{}),
     [begin
-         {0, Text} = command(Target, [Command, File]),
+         {0, Text} = command(Target, Command ++ [File]),
          ?assert(has(Text, "possibly stale"), Text)
-     end || {Target, Command} <- [{Node, "backup"}, {CopyNode, "restore"}]],
+     end || {Target, Command} <- [{Node, ["backup", "--no-strict"]}, {CopyNode, ["restore"]}]],
     ?assertEqual(7, run(Copy, 1, [])).
 
 %% The epoch used to be outside the checksum.

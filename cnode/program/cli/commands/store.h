@@ -11,7 +11,9 @@ namespace supervisorring::commands {
 
 inline Action add_backup(CLI::App& command) {
   const auto options = with_admin_flags<BackupOptions>(command);
-  command.add_flag("--strict", options->strict, "fail if the backup is empty or possibly stale");
+  command.add_flag("--strict", "fail if the backup is empty or possibly stale (the default)");
+  command.add_flag_callback(
+      "--no-strict", [options] { options->strict = false; }, "write it anyway");
   command
       .add_option("File", options->path,
                   "a file, which is replaced when the backup is whole; a pipe; or -")

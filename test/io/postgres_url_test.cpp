@@ -26,10 +26,11 @@ TEST(PostgresUrls, NeverWeakenARequestForTls) {
   const auto mode = [](const std::string& query) {
     return parse_postgres_url("ecto://localhost/app?" + query)->parameters.at("sslmode");
   };
-  for (const char* query :
-       {"ssl=true", "ssl=true&sslmode=prefer", "ssl=true&ssl=false", "sslmode=require&ssl=false"})
+  for (const char* query : {"ssl=true", "ssl=true&sslmode=prefer", "ssl=true&ssl=false",
+                            "sslmode=verify-full&ssl=true", "sslrootcert=system"})
+    EXPECT_EQ(mode(query), "verify-full") << query;
+  for (const char* query : {"sslmode=require&ssl=false", "ssl=true&sslmode=require"})
     EXPECT_EQ(mode(query), "require") << query;
-  EXPECT_EQ(mode("sslmode=verify-full&ssl=true"), "verify-full");
 }
 
 TEST(PostgresUrls, NameWhatCannotBeHonoured) {

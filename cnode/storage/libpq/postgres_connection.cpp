@@ -185,7 +185,14 @@ bool PostgresConnection::connect(const std::string& address) {
 // libpq may replace its socket at each step.
 void PostgresConnection::poll_connection() {
   socket_.release();
+  const auto mode = url_.parameters.find("sslmode");
+  const bool verifies = pq_.PQstatus(connection_) == CONNECTION_SSL_STARTUP &&
+                        mode != url_.parameters.end() && mode->second.starts_with("verify");
   const PostgresPollingStatusType status = pq_.PQconnectPoll(connection_);
+  if (status == PGRES_POLLING_FAILED && verifies)
+    return fail(one_line(pq_.PQerrorMessage(connection_)) +
+                "; if the certificate is refused, name its authority's file with sslrootcert in "
+                "the URL, or add sslmode=require to encrypt without verifying");
   if (status == PGRES_POLLING_FAILED) return fail();
   socket_.assign(pq_.PQsocket(connection_));
   if (status != PGRES_POLLING_OK)

@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <cstdlib>
+#include <filesystem>
 #include <optional>
 
 #include "otp/util/typed_text.h"
@@ -75,7 +76,7 @@ std::optional<Error> take_connect_timeout(PostgresUrl& url) {
   return std::nullopt;
 }
 
-// A stricter mode stays, also if the environment asks for it.
+// As in Postgrex, the server is verified. Only a mode that also requires TLS can say otherwise.
 std::optional<Error> require_tls(PostgresUrl& url) {
   std::string& mode = url.parameters["sslmode"];
   if (mode == "disable") return Error{"ssl=true contradicts sslmode=disable"};
@@ -83,8 +84,33 @@ std::optional<Error> require_tls(PostgresUrl& url) {
     return Error{"ssl=true cannot be honoured on a Unix socket"};
   if (const char* const inherited = std::getenv("PGSSLMODE"); mode.empty() && inherited != nullptr)
     mode = inherited;
-  if (!mode.starts_with("verify")) mode = "require";
+  if (!mode.starts_with("verify") && mode != "require") mode = "verify-full";
   return std::nullopt;
+}
+
+// libpq knows `sslrootcert=system` only from version 16 on, and the OpenSSL of a static binary does
+// not know where this system has its authorities.
+void choose_authorities(UrlParameters& parameters) {
+  const auto variable = [](const char* name) {
+    const char* const value = std::getenv(name);
+    return std::string(value != nullptr ? value : "");
+  };
+  const auto exists = [](const std::string& path) {
+    std::error_code ignored;
+    return std::filesystem::is_regular_file(path, ignored);
+  };
+  const std::string chosen =
+      parameters.contains("sslrootcert") ? parameters["sslrootcert"] : variable("PGSSLROOTCERT");
+  const bool is_full = parameters.contains("sslmode") && parameters["sslmode"] == "verify-full";
+  const bool has_own = !chosen.empty() || exists(variable("HOME") + "/.postgresql/root.crt");
+  if (chosen != "system" && (!is_full || has_own)) return;
+
+  parameters.try_emplace("sslmode", "verify-full");
+  const std::array<std::string, 5> bundles{
+      variable("SSL_CERT_FILE"), "/etc/ssl/certs/ca-certificates.crt",
+      "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"};
+  if (const auto* const found = std::ranges::find_if(bundles, exists); found != bundles.end())
+    parameters["sslrootcert"] = *found;
 }
 
 struct UrlQuery {
@@ -150,6 +176,7 @@ Result<PostgresUrl> parse_postgres_url(std::string_view text) {
   if (const auto error = take_hosts(url)) return *error;
   if (const auto error = take_connect_timeout(url)) return *error;
   if (const auto error = query->wants_tls ? require_tls(url) : std::nullopt) return *error;
+  choose_authorities(url.parameters);
   const std::string wanted = take_parameter(url.parameters, "target_session_attrs");
   if (!wanted.empty() && wanted != "any" && wanted != "read-write" && wanted != "primary")
     return Error{"target_session_attrs cannot be honoured, since members need the primary"};

@@ -13,7 +13,7 @@ suite() -> [{timetrap, {seconds, 120}}].
 all() ->
     [a_published_schema_is_upgraded, a_refused_save_is_no_outage, a_slow_scan_delays_no_save,
      timers_fire_with_one_connection, full_tls_records_are_read,
-     a_new_password_is_read_from_the_passfile].
+     a_new_password_is_read_from_the_passfile, ssl_true_verifies_the_server].
 
 init_per_testcase(_Case, Config) -> [{server, postgres_kit:start("database")} | Config].
 end_per_testcase(_Case, _Config) -> ok.
@@ -77,7 +77,8 @@ a_new_password_is_read_from_the_passfile(Config) ->
 
 %% libpq left the end of such a record in OpenSSL, and the member waited for the socket.
 full_tls_records_are_read(Config) ->
-    One = member(url(start_tls_proxy(server(Config))) ++ "?ssl=true&channel_binding=disable"),
+    One = member(url(start_tls_proxy(server(Config))) ++
+                     "?ssl=true&sslmode=require&channel_binding=disable"),
     [begin
          Steps = [{note, binary:copy(<<"x">>, Bytes)}],
          run(One, Bytes, [{schedule, Name, 86400000, Steps} || Name <- [a, b, c]]),
@@ -85,6 +86,24 @@ full_tls_records_are_read(Config) ->
          ?assertMatch({ok, {_, [_, _, _]}}, ring_cluster:in(One, Read))
      end || Bytes <- lists:seq(10000, 22000, 1000)],
     assert_no_outage(One).
+
+%% It took any certificate, whereas Postgrex verifies it.
+ssl_true_verifies_the_server(Config) ->
+    #{port := Port, authorities := Authorities} = start_tls_proxy(server(Config)),
+    File = store_kit:file(Config, "root.crt"),
+    ok = file:write_file(File, public_key:pem_encode([{'Certificate', Der, not_encrypted}
+                                                      || Der <- Authorities])),
+    Url = url(#{port => Port}) ++ "?ssl=true&channel_binding=disable",
+    [begin
+         Node = ring_cluster:start_ringnode(Name, ["--store", Url ++ Query]),
+         await(fun() -> re:run(ring_cluster:log(Node), Why ++ ".*sslrootcert.*sslmode=require",
+                               [{capture, none}]) end, match),
+         ring_cluster:kill(Node)
+     end || {Name, Query, Why} <- [{"unknown", "", "certificate"},
+                                   {"misnamed", "&sslrootcert=" ++ File, "not match host name"}]],
+
+    Named = string:replace(Url, "127.0.0.1", "localhost"),
+    ?assertEqual(1, run(member([Named, "&sslrootcert=", File]), 1, [{add, 1}])).
 
 member(Url) -> hd(bank_kit:bank(["bank1"], #{store => Url})).
 
@@ -100,11 +119,12 @@ assert_no_outage(Member) ->
 start_tls_proxy(#{port := Target}) ->
     {ok, _} = application:ensure_all_started(ssl),
     Key = [{key, {namedCurve, secp256r1}}, {digest, sha256}],
-    Options = public_key:pkix_test_data(#{root => Key, peer => Key}),
+    Name = {'Extension', {2, 5, 29, 17}, false, [{dNSName, "localhost"}]},
+    Options = public_key:pkix_test_data(#{root => Key, peer => [{extensions, [Name]} | Key]}),
     {ok, Listener} = gen_tcp:listen(0, [binary, {ip, loopback}, {active, false}, {nodelay, true}]),
     {ok, Port} = inet:port(Listener),
     spawn(fun() -> accept(Listener, Target, Options) end),
-    #{port => Port}.
+    #{port => Port, authorities => proplists:get_value(cacerts, Options)}.
 
 accept(Listener, Target, Options) ->
     case gen_tcp:accept(Listener) of
@@ -112,13 +132,15 @@ accept(Listener, Target, Options) ->
             spawn(fun() -> accept(Listener, Target, Options) end),
             {ok, _RequestForTls} = gen_tcp:recv(Plain, 8),
             ok = gen_tcp:send(Plain, "S"),
-            {ok, Client} = ssl:handshake(Plain, Options),
-            ok = ssl:setopts(Client, [{active, true}]),
-            {ok, Server} = gen_tcp:connect({127, 0, 0, 1}, Target, [binary, {nodelay, true}]),
-            relay(Client, Server);
+            [relay_to(Target, Client) || {ok, Client} <- [ssl:handshake(Plain, Options)]];
         {error, closed} ->
             ok
     end.
+
+relay_to(Target, Client) ->
+    _ = ssl:setopts(Client, [{active, true}]),
+    {ok, Server} = gen_tcp:connect({127, 0, 0, 1}, Target, [binary, {nodelay, true}]),
+    relay(Client, Server).
 
 relay(Client, Server) ->
     receive

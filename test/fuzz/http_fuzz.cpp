@@ -63,7 +63,7 @@ std::vector<std::string> fuzz_seeds() {
   for (const char* target :
        {"/", "/health/ready", "/health/live", "/metrics", "/state", "/status",
         "/child?sup=counters&id=c1", "/children?text=c1", "/plan?without=b@h2"})
-    seeds.push_back("GET " + std::string(target) + " HTTP/1.1\r\nHost: a\r\n\r\n");
+    seeds.push_back("GET " + std::string(target) + " HTTP/1.1\r\nHost: localhost\r\n\r\n");
   seeds.push_back(seeds[1] + seeds[2] + "HEAD / HTTP/1.0\r\n\r\n");
   seeds.push_back("POST / HTTP/1.1\r\nContent-Length: 2\r\nConnection: close\r\n\r\nab");
   seeds.push_back("GET / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n0\r\n\r\n");

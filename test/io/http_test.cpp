@@ -18,7 +18,7 @@ std::string ask(std::uint16_t port, const std::string& request) {
   return socket.read_all();
 }
 
-constexpr const char* kEnd = " HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n";
+constexpr const char* kEnd = " HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
 
 TEST(HttpServer, AnswersEachRequestAndRefusesTheOthers) {
   const auto server = HttpServer::start(
@@ -40,6 +40,23 @@ TEST(HttpServer, AnswersEachRequestAndRefusesTheOthers) {
   ASSERT_FALSE(again);
   EXPECT_NE(again.error().find("127.0.0.1:" + std::to_string(port) + ": Address already in use"),
             std::string::npos);
+}
+
+// A web page could read the dashboard by letting its name resolve to 127.0.0.1.
+TEST(HttpServer, AnswersOnLoopbackOnlyToLoopbackNames) {
+  const auto server = HttpServer::start(
+      "127.0.0.1", 0, [](const NodeCall&, const HttpServer::Then& then) { then(calm()); });
+  ASSERT_TRUE(server) << server.error();
+  const auto status = [&](const std::string& host) {
+    return ask((*server)->port(),
+               "GET /health/ready HTTP/1.1\r\nHost: " + host + "\r\nConnection: close\r\n\r\n")
+        .substr(9, 3);
+  };
+  for (const char* host :
+       {"localhost", "LocalHost:80", "a.localhost", "127.0.0.2:1", "[::1]", "[::1]:8"})
+    EXPECT_EQ(status(host), "200") << host;
+  for (const char* host : {"example.test", "localhost.example.test:80", "127.0.0.1.example.test"})
+    EXPECT_EQ(status(host), "403") << host;
 }
 
 // A probe of a node that hangs has to fail, and must not hang itself.

@@ -30,6 +30,19 @@ constexpr std::chrono::seconds kIdle{15};        // for a request, and between t
 constexpr std::chrono::seconds kNodeAnswers{3};  // a probe waits for a second or some
 constexpr std::chrono::milliseconds kStateIsNew{500};
 
+// A web page can have its own name resolve to this machine, and would then be allowed to read.
+bool is_loopback_name(beast::string_view header) {
+  std::string host(header.data(), header.size());
+  if (const std::size_t colon = host.rfind(':'); colon != host.npos && !host.ends_with(']'))
+    host.resize(colon);
+  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+
+  beast::error_code is_name;
+  const auto address = asio::ip::make_address(host, is_name);
+  if (!is_name) return address.is_loopback();
+  return host.empty() || beast::iequals(host, "localhost") || host.ends_with(".localhost");
+}
+
 }  // namespace
 
 struct HttpServer::Impl : std::enable_shared_from_this<Impl> {
@@ -61,6 +74,7 @@ struct HttpServer::Impl : std::enable_shared_from_this<Impl> {
   awaitable<std::optional<Term>> call(const NodeCall& function);
 
   const AskNode ask;
+  bool is_on_loopback = false;
   HttpAnswer state;  // the last answer to /state
   std::chrono::steady_clock::time_point state_until{};
   std::list<Session*> sessions;  // the one first that was idle for longest
@@ -107,6 +121,8 @@ awaitable<void> HttpServer::Impl::serve(tcp::socket socket) {
     HttpAnswer answer{431, "text/plain", "expected a short request\n"};
     if (!too_large && request.method() != http::verb::get && request.method() != http::verb::head) {
       answer = {405, "text/plain", "expected GET\n"};
+    } else if (!too_large && is_on_loopback && !is_loopback_name(request[http::field::host])) {
+      answer = {403, "text/plain", "expected localhost or a loopback address as the Host\n"};
     } else if (!too_large) {
       answer = co_await this->answer({request.target().data(), request.target().size()});
     }
@@ -174,6 +190,7 @@ Result<std::unique_ptr<HttpServer>> HttpServer::start(const std::string& address
   beast::error_code failed;
   const auto literal = asio::ip::make_address(address, failed);
   if (failed) return fail(failed);
+  impl->is_on_loopback = literal.is_loopback();
   failed = listen_privately(impl->acceptor, {literal, port});
   if (failed) return fail(failed);
   asio::co_spawn(impl->io, impl->accept(), asio::detached);

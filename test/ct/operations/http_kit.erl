@@ -9,7 +9,7 @@ address(Port) -> "127.0.0.1:" ++ integer_to_list(Port).
 get(Port, Path) ->
     case gen_tcp:connect({127, 0, 0, 1}, Port, [{active, false}, {packet, http}]) of
         {ok, Socket} ->
-            ok = gen_tcp:send(Socket, ["GET ", Path, " HTTP/1.1\r\nHost: h\r\n"
+            ok = gen_tcp:send(Socket, ["GET ", Path, " HTTP/1.1\r\nHost: localhost\r\n"
                                        "Connection: close\r\n\r\n"]),
             answer(Socket, none);
         {error, _} = Error -> Error

@@ -441,8 +441,7 @@ now() -> supervisorring_test_scope:now_ms().
 -spec 'MACRO-__using__'(Caller :: term(), Options :: [{version, Quoted :: term()}]) ->
           Quoted :: term().
 'MACRO-__using__'(_Caller, Options) ->
-    [error({supervisorring, {bad_option, Bad}, {expected, [version]}})
-     || Bad <- Options, not is_tuple(Bad) orelse element(1, Bad) =/= version],
+    _ = supervisorring_options:check(Options, #{version => term}),
     {'__block__', [],
      [supervisorring_elixir:quoted(<<"@behaviour :supervisorring_server">>),
       define(version, proplists:get_value(version, Options, 1)),

@@ -81,9 +81,7 @@ child_spec(Options) ->
 %% </ul>
 -spec start_link([option()]) -> term().
 start_link(Options) ->
-    [logger:warning("Supervisorring.Test ignores the unknown option ~tp; it takes ~w",
-                    [Name, ?OPTIONS])
-     || {Name, _} <- Options, not lists:member(Name, ['$callers' | ?OPTIONS])],
+    _ = supervisorring_options:check(Options, maps:from_keys(['$callers' | ?OPTIONS], term)),
     #{start := Start} = spec(Options),
     check_module(Start),
     Whole = [{[], State} || {restore, State} <- Options],

@@ -188,6 +188,9 @@ call(Sup, Id, Request) ->
 %% map that the call carries in place of {@link meta/0}.
 -spec call(sup(), id(), Request :: term(), timeout() | [supervisorring_on_demand:option()]) ->
           Reply :: term().
+call(Sup, Id, Request, Timeout)
+  when not is_list(Timeout), Timeout =/= infinity, not is_integer(Timeout) orelse Timeout < 0 ->
+    call(Sup, Id, Request, [{timeout, Timeout}]);
 call(Sup, Id, Request, Options) ->
     case supervisorring_test_scope:sandbox(Sup) of
         none -> call_on_ring(Sup, Id, Request, Options);
@@ -262,12 +265,11 @@ cast(Sup, Id, Request) -> cast(Sup, Id, Request, []).
 %% does. One caller's casts and calls to the child keep their order. `meta' is as for a call.
 -spec cast(sup(), id(), Request :: term(), [{wait, boolean()} | {meta, map()}]) -> ok.
 cast(Sup, Id, Request, Given) ->
-    Options = supervisorring_typed:without_blanks(Given),
+    Options = supervisorring_options:check(Given, #{wait => boolean, meta => map}),
     {Meta, Others} = supervisorring_meta:take_option(Options),
-    Cast = case Others of
-               [{wait, false}] -> fun supervisorring_call:cast_async/3;
-               Waits when Waits =:= []; Waits =:= [{wait, true}] -> fun supervisorring_call:cast/3;
-               Bad -> error({supervisorring, {bad_option, Bad}, {expected, "wait: true or false"}})
+    Cast = case proplists:get_value(wait, Others, true) of
+               true -> fun supervisorring_call:cast/3;
+               false -> fun supervisorring_call:cast_async/3
            end,
 
     case supervisorring_test_scope:sandbox(Sup) of
@@ -490,12 +492,9 @@ leave() ->
 -spec leave([forget | {timeout_ms, non_neg_integer()}] | boolean()) -> ok | {error, not_replicated}.
 leave(true) -> leave([forget]);
 leave(false) -> leave([]);
-leave(Options) when is_list(Options) ->
-    HandOverMs = case lists:delete(forget, supervisorring_typed:without_blanks(Options)) of
-                     [] -> supervisorring_config:leave_timeout_ms();
-                     [{timeout_ms, Ms}] when is_integer(Ms), Ms >= 0 -> Ms;
-                     _ -> error(badarg, [Options])
-                 end,
+leave(Given) ->
+    Options = supervisorring_options:check(Given, #{forget => flag, timeout_ms => milliseconds}),
+    HandOverMs = proplists:get_value(timeout_ms, Options, supervisorring_config:leave_timeout_ms()),
     supervisorring_gate:leave_ring(lists:member(forget, Options), HandOverMs).
 
 %% @doc The same as `drain([])'.

@@ -72,8 +72,9 @@ fold_source(_Add, _Spool, Other) ->
 
 %% Options
 
-import(Path, Given) when is_list(Given) ->
-    Options = maps:from_list(lists:map(fun option/1, supervisorring_typed:without_blanks(Given))),
+import(Path, Given) ->
+    Kinds = #{name => atom, on_demand => atom, progress => function},
+    Options = maps:from_list(supervisorring_options:check(Given, Kinds)),
     case Options of
         #{name := Sup, on_demand := Module} ->
             #import{sup = Sup, module = server_module(Module), path = checked_path(Path),
@@ -81,15 +82,7 @@ import(Path, Given) when is_list(Given) ->
         #{} ->
             refuse({missing_options, [name, on_demand] -- maps:keys(Options)},
                    <<"the name: and on_demand: of the supervisor">>)
-    end;
-import(_Path, Other) ->
-    refuse({bad_option, Other}, <<"a list of options">>).
-
-option({Key, Atom} = Option) when Key =:= name orelse Key =:= on_demand, is_atom(Atom) -> Option;
-option({progress, Fun} = Option) when is_function(Fun, 1) -> Option;
-option(Bad) ->
-    refuse({bad_option, Bad},
-           <<"name: or on_demand: with an atom, or progress: with a function of one argument">>).
+    end.
 
 server_module(Module) ->
     case supervisorring_code:is_callable(Module, init, 1) of

@@ -35,7 +35,8 @@ start(Supervisors) -> start(Supervisors, []).
           ok.
 start(Supervisors, Options) when is_list(Supervisors) ->
     lists:foreach(fun check/1, Supervisors),
-    IsStrict = is_strict(Options),
+    Checked = supervisorring_options:check(Options, #{strict => boolean}),
+    IsStrict = proplists:get_value(strict, Checked, false),
     case supervisorring_test_scope:own() of
         undefined ->
             open(maps:from_list(Supervisors), IsStrict);
@@ -59,10 +60,6 @@ passivate_after(Sup) ->
         #{flags := #{on_demand := _} = Flags} -> maps:get(passivate_after, Flags, infinity);
         _DoesNotRunHere -> ?PASSIVATE_AFTER_MS
     end.
-
-is_strict([]) -> false;
-is_strict([{strict, IsStrict}]) when is_boolean(IsStrict) -> IsStrict;
-is_strict(Other) -> refuse({bad_option, Other}, <<"strict: true or false">>).
 
 check({Sup, Module}) when is_atom(Sup), is_atom(Module) ->
     case supervisorring_code:is_callable(Module, init, 1) of

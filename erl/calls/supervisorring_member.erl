@@ -71,15 +71,13 @@ runs_here(Sup) ->
 %% asked by erpc, a C++ node as well as a BEAM.
 -spec operate(drain | undrain | cordon, [{rate, pos_integer()} | {node, node()}]) ->
           ok | {error, term()}.
-operate(Function, Options) when is_list(Options) ->
-    {Node, Rest} = case lists:keytake(node, 1, Options) of
-                       {value, {node, Named}, Others} when is_atom(Named) -> {Named, Others};
-                       false -> {node(), Options}
-                   end,
-    Args = case {Function, Rest} of
-               {drain, _} -> [supervisorring_typed:without_blanks(Rest)];
-               {_, []} -> []
-           end,
+operate(Function, Given) ->
+    Kinds = case Function of drain -> #{node => atom, rate => positive}; _ -> #{node => atom} end,
+    Options = supervisorring_options:check(Given, Kinds),
+    %% A blank node must not stand for this one, which the caller did not mean to drain.
+    Node = proplists:get_value(node, Given, node()),
+    Rest = proplists:delete(node, Options),
+    Args = [Rest || Function =:= drain],
     case Node =:= node() of
         false -> erpc:call(Node, supervisorring, Function, Args, ?OPERATE_TIMEOUT_MS);
         true ->

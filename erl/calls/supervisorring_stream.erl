@@ -54,9 +54,7 @@ enumerable(Sup, Id, Request, Options) ->
 
 -spec open(supervisorring:sup(), supervisorring:id(), atom() | tuple(), [option()]) -> stream().
 open(Sup, Id, Request, Given) ->
-    Options = supervisorring_typed:without_blanks(Given),
-    [error({supervisorring, {bad_option, Bad}, {expected, "timeout: in ms, or window: in bytes"}})
-     || Bad <- Options, not is_option(Bad)],
+    Options = supervisorring_options:check(Given, #{timeout => timeout, window => positive}),
     [Name | Arguments] = parts(Request),
     Consumer = self(),
     Owner = spawn(fun() -> own(Consumer) end),
@@ -66,10 +64,6 @@ open(Sup, Id, Request, Given) ->
     {_, Monitor} = spawn_monitor(fun() -> call(Sup, Id, Call, Owner) end),
     #stream{args = [Sup, Id, Request, Given], alias = Alias, owner = Owner, call = Monitor,
             window = Window, timeout = proplists:get_value(timeout, Options, ?TIMEOUT_MS)}.
-
-is_option({timeout, Ms}) -> Ms =:= infinity orelse is_integer(Ms) andalso Ms >= 0;
-is_option({window, Bytes}) -> is_integer(Bytes) andalso Bytes > 0;
-is_option(_) -> false.
 
 parts(Name) when is_atom(Name) -> [Name];
 parts(Request) when is_atom(element(1, Request)) -> tuple_to_list(Request);

@@ -77,16 +77,14 @@ as_call(Args, Steps) ->
     end.
 
 options(All) when is_list(All) ->
-    Given = lists:filter(fun has_value/1, All),
-    [error({supervisorring, {bad_option, Bad},
-            {expected, [timeout, consistent, idempotency_key, keep_key, meta]}})
-     || Bad <- Given, not is_option(Bad)],
-    maps:from_list(Given);
+    Kinds = #{timeout => timeout, consistent => boolean, idempotency_key => term,
+              keep_key => positive, meta => map, '$inner' => term, '$meta' => term},
+    maps:from_list(supervisorring_options:check(lists:filter(fun is_no_blank_key/1, All), Kinds));
 options(Timeout) ->
     #{timeout => Timeout}.
 
 %% All requests that lack a key would otherwise share one, and only the first would run.
-has_value({idempotency_key, Key}) when Key =/= nil ->
+is_no_blank_key({idempotency_key, Key}) when Key =/= nil ->
     case Key =:= [] orelse supervisorring_typed:is_blank(Key) of
         true ->
             supervisorring_once:log(blank_key, warning,
@@ -96,20 +94,8 @@ has_value({idempotency_key, Key}) when Key =/= nil ->
         false ->
             true
     end;
-has_value({Name, Value}) when Name =:= timeout; Name =:= consistent; Name =:= keep_key;
-                              Name =:= idempotency_key; Name =:= meta ->
-    not supervisorring_typed:is_blank(Value);
-has_value(_Other) ->
+is_no_blank_key(_Other) ->
     true.
-
-is_option({timeout, Ms}) -> Ms =:= infinity orelse is_integer(Ms) andalso Ms >= 0;
-is_option({consistent, Is}) -> is_boolean(Is);
-is_option({idempotency_key, _}) -> true;
-is_option({keep_key, Ms}) -> is_integer(Ms) andalso Ms > 0;
-is_option({meta, Map}) -> is_map(Map);
-is_option({'$inner', _OfCppServer}) -> true;
-is_option({'$meta', OfCppChild}) -> is_binary(OfCppChild);
-is_option(_) -> false.
 
 new_call(Sup, Id, Request, Deadline, Options) ->
     Began = now_ms(),

@@ -514,11 +514,9 @@ defmodule ServerTest do
     await(fn -> Enum.empty?(Supervisorring.stored_ids(server)) end)
   end
 
-  test "a unit test warns of an unknown option, and names the known ones" do
-    options = [child: {Agent, fn -> 0 end}, version: 1]
-
-    assert capture_log(fn -> start_supervised!({Test, options}) end) =~
-             "ignores the unknown option :version; it takes [:checkpoint, :child,"
+  test "a unit test refuses an unknown option, and names the known ones" do
+    assert {:supervisorring, {:bad_option, {:version, 1}}, {:expected, [:checkpoint, :child | _]}} =
+             catch_error(Test.start_link(child: {Agent, fn -> 0 end}, version: 1))
   end
 
   test "a unit test fires, postpones and retries saved timers", %{server: server} do

@@ -279,7 +279,13 @@ the_command_leave_takes_a_beam_out(_Config) ->
     end),
     ?assertEqual([], in(One, fun() -> ring_view:up(N1) end)),
     ?assertEqual([N1, N2], in(One, fun() -> ring_view:all(N1) end)),
-    ?assertError(badarg, in(Two, fun() -> supervisorring:leave([now]) end)),
+    [?assertError({supervisorring, {bad_option, Bad}, {expected, _}},
+                  in(Two, fun() -> supervisorring:Function([Bad]) end))
+     || {Function, Bad} <- [{leave, now}, {leave, {timeout, 1}}, {leave, {timeout_ms, "1"}},
+                            {drain, {rat, 50}}, {drain, {rate, 0}}, {cordon, {node, "a"}},
+                            {undrain, {rate, 1}}, {uncordon, now}]],
+    ?assertError({supervisorring, {bad_option, {timeout, <<"5000">>}}, _},
+                 in(Two, fun() -> supervisorring:call(?MIXED, x1, get, <<"5000">>) end)),
     {0, _} = ring_cluster:command(N2, ["leave", "--forget"]),
     File = filename:join(ring_cluster:data_dir("leave2"), "ring"),
     eventually(fun() -> not filelib:is_regular(File) end, 5000).

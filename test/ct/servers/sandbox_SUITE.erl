@@ -490,8 +490,8 @@ bad_input_is_named(_Config) ->
     [?assertError({supervisorring, {not_a_server, seats}, {expected, _}},
                   'Elixir.Supervisorring.Test':start_link([{Kind, seats}]))
      || Kind <- [server, child]],
-    [?assertError({supervisorring, {bad_option, Bad}, _}, supervisorring_sandbox:start([], Bad))
-     || Bad <- [[{strict, 1}], [{stict, true}], strict]],
+    [?assertError({supervisorring, {bad_option, Bad}, _}, supervisorring_sandbox:start([], [Bad]))
+     || Bad <- [{strict, 1}, {stict, true}, strict]],
     [?assertError({supervisorring, {bad_process, Bad}, _},
                   supervisorring_sandbox:allow(self(), Bad))
      || Bad <- [nobody, {global, nobody}, {via, global, nobody}, "text"]],

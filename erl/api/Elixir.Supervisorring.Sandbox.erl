@@ -4,7 +4,7 @@
 %%
 %% The examples use `Order' and `Show' of the guide "Testing", and `alias Supervisorring.Sandbox'.
 %% ```
-%% Sandbox.start([{Orders, Order}, {Shows, Show}], strict: true)
+%% Sandbox.start([{Orders, Order}, {Shows, Show}])
 %% Supervisorring.call(Orders, "ada", {:place, "hamlet", 2})
 %% Sandbox.settle()
 %% Supervisorring.call(Shows, "hamlet", :available)  # => 48
@@ -42,8 +42,7 @@
 -export([start/1, start/2, allow/2, stop/0, settle/0, advance/1]).
 -export(['__info__'/1]).
 
-%% @doc Starts a sandbox that is not strict. A test can then pass although its code fails on a ring,
-%% so prefer `start/2' with `strict: true'.
+%% @doc The same as `start/2' without options.
 %% ```
 %% Sandbox.start([{Orders, Order}, {Shows, Show}])  # => :ok
 %% '''
@@ -53,17 +52,18 @@ start(Supervisors) -> supervisorring_sandbox:start(Supervisors).
 %% @doc Starts an empty sandbox, and returns `:ok'. Each pair is the name of a supervisor and the
 %% module of its servers. The sandbox ends with the calling process.
 %% ```
-%% Sandbox.start([{Orders, Order}, {Shows, Show}], strict: true)  # => :ok
+%% Sandbox.start([{Orders, Order}, {Shows, Show}])  # => :ok
 %% '''
-%% The only option is `:strict' (default `false'). A strict sandbox behaves as a ring does in three
+%% The only option is `:strict' (default `true'). A strict sandbox behaves as a ring does in three
 %% more ways:
 %% <ul>
 %% <li>It passivates idle servers by its own clock. It takes `passivate_after' from the supervisor
-%%   if that runs on this node, and otherwise uses five minutes. Without `:strict', servers stay
-%%   active.</li>
+%%   if that runs on this node, and otherwise uses five minutes. With `strict: false', servers
+%%   stay active.</li>
 %% <li>It retries a message or timer whose handler crashes, as `settle/0' describes.</li>
 %% <li>A request from a process that has no test raises
-%%   `{:supervisorring, {:no_test, supervisor}, _}'. Without `:strict', it reaches the ring.</li>
+%%   `{:supervisorring, {:no_test, supervisor}, _}'. With `strict: false', it reaches the
+%%   ring.</li>
 %% </ul>
 %%
 %% A process has no test if no sandbox serves it, and it belongs to an application's supervision
@@ -84,7 +84,7 @@ start(Supervisors, Options) -> supervisorring_sandbox:start(Supervisors, Options
 %% @doc Lets another process and its descendants use the sandbox of `test' until that ends, and
 %% returns `:ok'. Use it for a process of your application's supervision tree.
 %% ```
-%% Sandbox.start([{Shows, Show}], strict: true)
+%% Sandbox.start([{Shows, Show}])
 %% Sandbox.allow(self(), MyApp.Cache)  # => :ok
 %% Agent.get(MyApp.Cache, fn _ -> Supervisorring.call(Shows, "hamlet", :available) end)  # => 50
 %% '''
@@ -105,7 +105,7 @@ allow(Test, Process) -> supervisorring_sandbox:allow(Test, Process).
 %% @doc Ends the sandbox that the calling process has started, and returns `:ok'. You need it only
 %% if one process runs several tests, as under EUnit.
 %% ```
-%% Sandbox.start([{Shows, Show}], strict: true)
+%% Sandbox.start([{Shows, Show}])
 %% Sandbox.stop()  # => :ok
 %% '''
 %% Raises `{:supervisorring, :no_sandbox, _}' if the caller has not started one.
@@ -115,7 +115,7 @@ stop() -> supervisorring_sandbox:stop().
 %% @doc Returns `:ok' when the servers have handled all casts, saved messages and due timers,
 %% including those that their handlers add. It does not wait for tasks.
 %% ```
-%% Sandbox.start([{Orders, Order}, {Shows, Show}], strict: true)
+%% Sandbox.start([{Orders, Order}, {Shows, Show}])
 %% Supervisorring.call(Orders, "ada", {:place, "hamlet", 2})
 %% Supervisorring.call(Shows, "hamlet", :available)  # => 50
 %% Sandbox.settle()  # => :ok
@@ -140,7 +140,7 @@ settle() -> supervisorring_sandbox:settle().
 %% @doc Moves the clock of all servers forward, and returns `:ok'. It stops at the time of each
 %% timer and of each postponed message, and does there what `settle/0' does, with the same errors.
 %% ```
-%% Sandbox.start([{Orders, Order}, {Shows, Show}], strict: true)
+%% Sandbox.start([{Orders, Order}, {Shows, Show}])
 %% Supervisorring.call(Orders, "ada", {:place, "hamlet", 2})
 %% Sandbox.advance(:timer.minutes(15))  # => :ok
 %% Supervisorring.call(Orders, "ada", :status)  # => :expired

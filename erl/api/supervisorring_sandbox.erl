@@ -18,7 +18,7 @@
 %% This is the default of supervisorring_plain.
 -define(PASSIVATE_AFTER_MS, 300000).
 
-%% @doc Starts a sandbox that is not strict. See {@link 'Elixir.Supervisorring.Sandbox':start/1}.
+%% @doc The same as `start(Supervisors, [])'. See {@link 'Elixir.Supervisorring.Sandbox':start/1}.
 %% ```
 %% supervisorring_sandbox:start([{counters, counter}]).  % => ok
 %% '''
@@ -28,7 +28,7 @@ start(Supervisors) -> start(Supervisors, []).
 %% @doc Starts an empty sandbox for these supervisors, each with the module of its servers. See
 %% {@link 'Elixir.Supervisorring.Sandbox':start/2}.
 %% ```
-%% supervisorring_sandbox:start([{counters, counter}], [{strict, true}]),
+%% supervisorring_sandbox:start([{counters, counter}]),
 %% supervisorring:call(counters, home, get).  % => 0
 %% '''
 -spec start(Supervisors :: [{supervisorring:sup(), module()}], Options :: [{strict, boolean()}]) ->
@@ -36,7 +36,7 @@ start(Supervisors) -> start(Supervisors, []).
 start(Supervisors, Options) when is_list(Supervisors) ->
     lists:foreach(fun check/1, Supervisors),
     Checked = supervisorring_options:check(Options, #{strict => boolean}),
-    IsStrict = proplists:get_value(strict, Checked, false),
+    IsStrict = proplists:get_value(strict, Checked, true),
     case supervisorring_test_scope:own() of
         undefined ->
             open(maps:from_list(Supervisors), IsStrict);
@@ -75,7 +75,7 @@ check(Other) ->
 %% @doc Lets another process and its descendants use the sandbox of `Test'. See
 %% {@link 'Elixir.Supervisorring.Sandbox':allow/2}.
 %% ```
-%% supervisorring_sandbox:start([{counters, counter}], [{strict, true}]),
+%% supervisorring_sandbox:start([{counters, counter}]),
 %% supervisorring_sandbox:allow(self(), my_app_cache).  % => ok
 %% '''
 -spec allow(Test :: process(), Process :: process()) -> ok.
@@ -136,7 +136,7 @@ refuse_server(Pid) ->
 %% @doc Ends the sandbox that the calling process has started. See
 %% {@link 'Elixir.Supervisorring.Sandbox':stop/0}.
 %% ```
-%% supervisorring_sandbox:start([{counters, counter}], [{strict, true}]),
+%% supervisorring_sandbox:start([{counters, counter}]),
 %% supervisorring_sandbox:stop().  % => ok
 %% '''
 -spec stop() -> ok.
@@ -152,7 +152,7 @@ stop() ->
 %% @doc Returns when the servers have handled all casts, saved messages and due timers. See
 %% {@link 'Elixir.Supervisorring.Sandbox':settle/0}.
 %% ```
-%% supervisorring_sandbox:start([{counters, counter}], [{strict, true}]),
+%% supervisorring_sandbox:start([{counters, counter}]),
 %% supervisorring:call(counters, home, {add_in, 0}),
 %% supervisorring_sandbox:settle(),
 %% supervisorring:call(counters, home, get).  % => 1
@@ -163,7 +163,7 @@ settle() -> advance(0).
 %% @doc Moves the clock of all servers forward, and fires their timers. See
 %% {@link 'Elixir.Supervisorring.Sandbox':advance/1}.
 %% ```
-%% supervisorring_sandbox:start([{counters, counter}], [{strict, true}]),
+%% supervisorring_sandbox:start([{counters, counter}]),
 %% supervisorring:call(counters, home, {add_in, 60000}),
 %% supervisorring_sandbox:advance(60000),
 %% supervisorring:call(counters, home, get).  % => 1

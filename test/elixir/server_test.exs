@@ -329,7 +329,7 @@ defmodule ServerTest do
 
     {_test, monitor} =
       spawn_monitor(fn ->
-        Sandbox.start([{server, server}], strict: true)
+        Sandbox.start([{server, server}])
         call(server, {:set, :sandbox})
         Sandbox.advance(:timer.hours(1) - 1)
         assert Supervisorring.whereis(server, 1)

@@ -32,7 +32,7 @@ defmodule TicketShopTest do
   end
 
   setup do
-    Sandbox.start([{Orders, Order}, {Payments, Payment}, {Shows, OneRow}], strict: true)
+    Sandbox.start([{Orders, Order}, {Payments, Payment}, {Shows, OneRow}])
     assert %{status: :reserved, seats: ["A1", "A2"]} = place("ada", 2)
     :ok
   end

@@ -13,12 +13,12 @@
 
 suite() -> [{timetrap, {seconds, 30}}].
 
-all() -> [{group, default}, {group, strict}].
+all() -> [{group, lenient}, {group, strict}].
 
 groups() ->
-    OfDefault = [a_crash_is_raised_and_stays_pending, an_endless_loop_is_named,
+    OfLenient = [a_crash_is_raised_and_stays_pending, an_endless_loop_is_named,
                  idle_servers_stay_active],
-    [{default, of_both() ++ OfDefault}, {strict, of_both() ++ of_strict()}].
+    [{lenient, of_both() ++ OfLenient}, {strict, of_both() ++ of_strict()}].
 
 of_both() ->
     [tests_at_once_share_nothing, spawned_processes_and_callers_find_it, it_ends_with_its_test,
@@ -37,7 +37,7 @@ of_strict() ->
     [idle_servers_are_passivated, a_busy_server_is_not_passivated, a_message_is_retried,
      a_timer_is_retried, a_failed_activation_uses_no_attempt, callers_without_a_test_are_refused].
 
-init_per_group(Group, Config) -> [{options, [{strict, true} || Group =:= strict]} | Config].
+init_per_group(Group, Config) -> [{options, [{strict, false} || Group =:= lenient]} | Config].
 
 end_per_group(_Group, _Config) -> ok.
 

@@ -280,7 +280,7 @@ tell(Sup, Id, Message, Options) -> supervisorring_posts:tell(Sup, Id, Message, O
 %% '''
 %% <ul>
 %% <li>`:after': the delay in milliseconds.</li>
-%% <li>`:at': instead, a `DateTime' or Unix milliseconds.</li>
+%% <li>`:at': instead, a `DateTime' or Unix milliseconds. Seconds are refused.</li>
 %% <li>`:every': repeats at this interval in milliseconds. Without `:after' or `:at', the timer
 %%   first fires after one interval.</li>
 %% <li>`:attempts' (default 10), `:backoff' (default `{250, 30_000}') and `:meta': see

@@ -17,6 +17,8 @@
 -export_type([options/0, retry_options/0]).
 
 -define(MAX_MS, (1 bsl 48)).
+%% As milliseconds this is in 1973, and as seconds in the year 5138.
+-define(LEAST_UNIX_MS, 100000000000).
 -define(MAX_NAME_BYTES, 1024).
 
 -spec tell(supervisorring:sup(), supervisorring:id(), Message :: term(), retry_options()) -> ok.
@@ -83,11 +85,18 @@ retry_option(Bad) ->
 
 option({at, #{'__struct__' := 'Elixir.DateTime'} = Time}) ->
     Microseconds = supervisorring_elixir:call('Elixir.DateTime', to_unix, [Time, microsecond]),
-    option({at, (Microseconds + 999) div 1000});
+    case (Microseconds + 999) div 1000 of
+        Ms when Ms < ?LEAST_UNIX_MS -> {at, 0};
+        Ms -> option({at, Ms})
+    end;
+option({at, Seconds} = Bad) when is_integer(Seconds), Seconds > 0, Seconds < ?LEAST_UNIX_MS ->
+    bad_option(Bad, <<"Unix milliseconds and not seconds, or a DateTime">>);
 option({Key, Ms} = Option)
   when is_integer(Ms), Ms >= 0, Ms =< ?MAX_MS,
        Key =:= 'after' orelse Key =:= at orelse Key =:= every andalso Ms > 0 ->
     Option;
+option({at, _} = Bad) ->
+    bad_option(Bad, <<"Unix milliseconds, or a DateTime">>);
 option(Other) ->
     bad_option(Other).
 

@@ -173,8 +173,13 @@ in_range(#range{from = From, until = Until, side = Side, count = Count} = Range,
 value(Collection, Bytes, #rows{module = Module, version = Own}) ->
     {Version, Saved} = ?FORMAT:decode(Bytes),
     case Version < Own andalso supervisorring_code:exports(Module, upgrade_row, 3) of
-        true -> supervisorring_structs:complete(Module:upgrade_row(Version, Collection, Saved));
-        false -> supervisorring_structs:complete(Saved)
+        true ->
+            Upgraded = Module:upgrade_row(Version, Collection, Saved),
+            _ = supervisorring_saved_state:check_upgrade({Module, <<"upgrade_row/3">>}, Saved,
+                                                         Upgraded),
+            supervisorring_structs:complete(Upgraded);
+        false ->
+            supervisorring_structs:complete(Saved)
     end.
 
 %% Options

@@ -2,6 +2,7 @@
 -module(supervisorring_saved_state).
 
 -export([version/1, can_load/2, load/3, load_for_activation/3, snapshot/2, check/3]).
+-export([check_upgrade/3]).
 
 %% The store takes 1 MiB, which includes the other fields of the record.
 -define(MAX_STATE_BYTES, (1024 * 1024 - 64)).
@@ -42,15 +43,17 @@ current(Module, Version, Saved) ->
 
 upgrade(Module, Version, Saved) ->
     Upgraded = Module:upgrade(Version, supervisorring_patterns:recompile(Saved)),
-    case {Saved, Upgraded} of
-        {{ok, _}, _} -> ok;
-        {_, {ok, _}} ->
-            supervisorring_once:log({upgrade, Module}, warning,
-                                    "upgrade/2 of ~tp has returned {:ok, state}, and that tuple is "
-                                    "now the state. Return the new state itself.", [Module]);
-        _ -> ok
-    end,
-    Upgraded.
+    check_upgrade({Module, <<"upgrade/2">>}, Saved, Upgraded).
+
+%% Most callbacks return {ok, State}, and here that tuple would be saved in place of the state.
+-spec check_upgrade({module(), Callback :: binary()}, Old :: term(), New) -> New.
+check_upgrade(_Callback, {ok, _}, New) ->
+    New;
+check_upgrade({Module, Callback}, _Old, {ok, _}) ->
+    exit({bad_state, <<Callback/binary, " of ", (atom_to_binary(Module))/binary,
+                       " has returned {:ok, state}. Return the new state itself.">>});
+check_upgrade(_Callback, _Old, New) ->
+    New.
 
 %% Large binaries of the state are copied only once, into the record.
 -spec snapshot(Version :: pos_integer(), Saved :: term()) -> supervisorring_ledger:snapshot().

@@ -148,11 +148,15 @@ defmodule ServerTest do
     end
   end
 
-  test "an upgrade that returns {:ok, state} is warned of once", %{server: server} do
-    pids = for id <- 1..2, do: start_supervised!({Test, server: server, id: id, restore: 1})
+  test "an upgrade that returns {:ok, state} fails, and the state stays", %{server: server} do
+    supervise(server)
+    call(server, {:set, 7})
+    :ok = Supervisorring.terminate_child(server, 1)
+
     define(server, "def upgrade(1, state), do: {:ok, state}", version: 2)
-    log = capture_log(fn -> Enum.each(pids, &GenServer.call(&1, :get)) end)
-    assert occurrences(log, "Return the new state itself") == 1
+    assert inspect(catch_exit(call(server, :get))) =~ "Return the new state itself"
+    define(server, "def upgrade(1, state), do: state + 1", version: 2)
+    assert call(server, :get) == 8
   end
 
   test "def version takes effect, unless it contradicts the option", %{server: server} do

@@ -17,6 +17,8 @@ namespace supervisorring::durable {
 namespace {
 
 // The dispatcher names the timers that it is busy with in each request.
+// As milliseconds this is in 1973, and as seconds in the year 5138.
+constexpr std::chrono::milliseconds kLeastUnixTime{100'000'000'000};
 constexpr std::size_t kMaxTimerNameBytes = 1024;
 
 ServerRunner& posting_server(const char* refusal) {
@@ -111,6 +113,8 @@ void schedule(const Retry& retry, const Term& name, const When& when, const Term
   const milliseconds first =
       when.at ? in_range(detail::saturated_ms(when.at->time_since_epoch()), 0, "at")
               : now + in_range(when.after.value_or(period), 0, "after");
+  if (when.at && first.count() > 0 && first < kLeastUnixTime && now >= kLeastUnixTime)
+    throw std::invalid_argument("schedule: `at` is before 1974, as if seconds were milliseconds");
   RowNotes notes = notes_of(retry);
   if (!when.at) notes.since = WallMs{now.count()};
   post(MessageTable::schedule(name, message, WallMs{std::max<std::int64_t>(first.count(), 1)},

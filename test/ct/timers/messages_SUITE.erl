@@ -297,7 +297,8 @@ bad_input_is_named(Config) ->
     ?assertError({supervisorring, {not_in_a_handler, cancel}, _}, supervisorring_server:cancel(a)),
     ?assertError({supervisorring, {not_on_demand, "a"}, _}, supervisorring_server:tell("a", 1, a)),
     [?assertError({supervisorring, {bad_option, _}, _}, supervisorring_server:schedule(a, a, Bad))
-     || Bad <- [[], 5, [{in, 5}], [{every, 0}], #{at => 1.5}, [{at, 1}, {'after', 1}]]],
+     || Bad <- [[], 5, [{in, 5}], [{every, 0}], #{at => 1.5}, [{at, 0}, {'after', 1}],
+                [{at, os:system_time(second) + 86400}]]],
     each(Config, lasting, fun(Id) ->
         [?assertExit(_, run(Id, [{schedule, Name, Ms, []}]))
          || {Name, Ms} <- [{a, -1}, {a, 1 bsl 49}, {<<0:10000>>, 0}]],

@@ -24,8 +24,11 @@
 -spec restored(Part :: term(), Default) -> Default | term().
 restored(Part, Default) ->
     case restore(Part) of
-        {Bytes, _SideRows} -> state_in(supervisorring_patterns:decode(Bytes), Default);
-        [] -> Default
+        {Bytes, _SideRows} ->
+            state_in(supervisorring_structs:complete(supervisorring_patterns:decode(Bytes)),
+                     Default);
+        [] ->
+            Default
     end.
 
 state_in(#'$server'{state = State, entries = Entries} = Record, Default) ->

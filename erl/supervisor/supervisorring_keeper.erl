@@ -171,9 +171,10 @@ start({_Sup, _Id, {candidate, _}} = Key, {Module, _, _} = Start)
 start(_Key, Start) ->
     start(Start).
 
-%% As supervisor:do_start_child_i/3: whatever else comes back is an error.
+%% As supervisor:do_start_child_i/3: whatever else comes back is an error. An earlier release of the
+%% application may have stored the spec.
 start({Module, Function, Args}) ->
-    try apply(Module, Function, Args) of
+    try apply(Module, Function, supervisorring_structs:complete(Args)) of
         Result -> started(Result)
     catch
         throw:Result -> started(Result);

@@ -10,7 +10,8 @@
 -define(MS, 30000).
 
 all() ->
-    [a_struct_gains_fields, a_keyed_retry_gets_its_failure, a_consistent_read_starts_no_timer,
+    [a_struct_gains_fields, a_struct_of_a_plain_child_gains_fields,
+     a_keyed_retry_gets_its_failure, a_consistent_read_starts_no_timer,
      a_listener_keeps_its_process].
 
 a_struct_gains_fields(_Config) ->
@@ -29,6 +30,27 @@ a_struct_gains_fields(_Config) ->
     in(A, fun() -> Visit(), Visit() end),
     ?assertMatch([{[#{cents := 0}], ok}, _],
                  in(A, fun() -> Define(", cents => 0, visits => 7"), Visit() end)).
+
+%% Ten of ten children crashed on the field that their checkpoints lacked.
+a_struct_of_a_plain_child_gains_fields(_Config) ->
+    [A] = dropin_kit:members(["a"]),
+    Define = fun(More) ->
+        dropin_kit:define(account, "'__struct__'() -> #{'__struct__' => account" ++ More ++ "}. "
+                                   "start_link(Arg) -> gen_server:start_link(account, Arg, []). "
+                                   "init(Arg) -> Saved = supervisorring:restored(Arg), "
+                                   "ok = supervisorring:checkpoint(Saved), {ok, [Arg, Saved]}. "
+                                   "handle_call(get, _, Both) -> {reply, Both, Both}.")
+    end,
+    server_kit:supervise(A, [{name, accounts}]),
+    ?assertMatch([#{limit := 7}, #{limit := 7}], in(A, fun() ->
+        Define(""),
+        Spec = #{id => 1, start => {account, start_link, [#{'__struct__' => account}]}},
+        {ok, _} = supervisorring:start_child(accounts, Spec),
+        ok = supervisorring:terminate_child(accounts, 1),
+        Define(", limit => 7"),
+        {ok, _} = supervisorring:restart_child(accounts, 1),
+        supervisorring:call(accounts, 1, get)
+    end)).
 
 a_keyed_retry_gets_its_failure(_Config) ->
     warns_once("a new attempt needs a new key", fun(Sup, Number) ->

@@ -34,10 +34,10 @@ defaults(Module) ->
     catch
         error:_ ->
             supervisorring_once:log({gone_struct, Module}, warning,
-                                    "a saved state or message has the struct ~tp, whose module is "
-                                    "gone or defines no struct. It stays as it was saved, and no "
-                                    "pattern of a renamed struct matches it. Convert a state in "
-                                    "upgrade/2.", [Module]),
+                                    "a saved state, message or child spec has the struct ~tp, "
+                                    "whose module is gone or defines no struct. It stays as it was "
+                                    "saved, and no pattern of a renamed struct matches it. Convert "
+                                    "a state in upgrade/2.", [Module]),
             #{}
     end.
 

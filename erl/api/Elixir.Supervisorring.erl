@@ -411,13 +411,14 @@ uncordon() -> supervisorring:uncordon().
 uncordon(Options) -> supervisorring:uncordon(Options).
 
 %% @doc Leaves the ring gracefully, and returns when the children are handed off.
--spec leave() -> ok | {error, not_replicated}.
+-spec leave() -> ok | {error, not_replicated | {not_handed_off, pos_integer()}}.
 leave() -> supervisorring:leave().
 
 %% @doc Leaves with options: `timeout_ms:' overrides `leave_timeout_ms'. `:forget' leaves
 %% permanently, and deletes this node's stored children and states once a member that stays has
 %% them.
--spec leave([forget | {timeout_ms, non_neg_integer()}] | boolean()) -> ok | {error, not_replicated}.
+-spec leave([forget | {timeout_ms, non_neg_integer()}] | boolean()) ->
+          ok | {error, not_replicated | {not_handed_off, pos_integer()}}.
 leave(Options) -> supervisorring:leave(Options).
 
 %% @doc The name of the supervisor's top process.

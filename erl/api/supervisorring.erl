@@ -480,7 +480,7 @@ plan(Changes) ->
     ask(plan, [Changes]).
 
 %% @doc The same as `leave([])'.
--spec leave() -> ok | {error, not_replicated}.
+-spec leave() -> ok | {error, not_replicated | {not_handed_off, pos_integer()}}.
 leave() ->
     leave([]).
 
@@ -488,8 +488,10 @@ leave() ->
 %% running. `forget' (or `true') leaves permanently, and deletes this node's stored children and
 %% states once a member that stays has them. `{timeout_ms, N}' overrides `leave_timeout_ms'. After
 %% `not_replicated' the node has left, but no member that stays had copied its checkpoints in time,
-%% so its data directory is still needed.
--spec leave([forget | {timeout_ms, non_neg_integer()}] | boolean()) -> ok | {error, not_replicated}.
+%% so its data directory is still needed. After `{not_handed_off, Count}' it has left too, and so
+%% many children start again elsewhere without a handoff.
+-spec leave([forget | {timeout_ms, non_neg_integer()}] | boolean()) ->
+          ok | {error, not_replicated | {not_handed_off, pos_integer()}}.
 leave(true) -> leave([forget]);
 leave(false) -> leave([]);
 leave(Given) ->

@@ -13,6 +13,7 @@
 -include("../supervisorring.hrl").
 
 -export([start_link/1, leave/2, program/0]).
+-export_type([left/0]).
 -export([init/1, handle_continue/2, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
 
 %% The owner reaches the layers above it through a handler module with these callbacks.
@@ -36,6 +37,8 @@
 -define(EXIT_MS, 10000).            % Only a disk that hangs takes so long.
 -define(LOAD_MS, 1000).             % The program waits so long for the first worker process.
 -define(TELL_TIMEOUT_MS, 25000).    % for all steps of a leave that follow the handoffs
+
+-type left() :: ok | {error, not_replicated | {not_handed_off, Children :: pos_integer()}}.
 
 -record(state,
         {handler :: module(),
@@ -61,6 +64,7 @@
                 ticked_at :: integer(),
          lease = running :: running | ending | ended,
          why_none = starting :: term(),        % why there is no program
+         left_with = ok :: left(),
          leaving = [] :: [gen_server:from()]}). % who waits until this member has left
 
 -type noreply() :: {noreply, #state{}} | {noreply, #state{}, 0 | 1}.
@@ -72,7 +76,7 @@ start_link(Handler) ->
 
 %% Has this member leave the ring, and for good (Forget) or until its next start. Handing children
 %% over may take HandOverMs.
--spec leave(Forget :: boolean(), HandOverMs :: non_neg_integer()) -> ok | {error, not_replicated}.
+-spec leave(Forget :: boolean(), HandOverMs :: non_neg_integer()) -> left().
 leave(Forget, HandOverMs) ->
     Leave = {leave, Forget, HandOverMs},
     case await(gen_server:send_request(?MODULE, Leave), HandOverMs + ?TELL_TIMEOUT_MS) of
@@ -321,7 +325,7 @@ level(Reason, _State) ->
     end.
 
 program_left(State) ->
-    program_left(ok, State).
+    program_left(State#state.left_with, State).
 
 program_left(Result, #state{leaving = Leaving, handler = Handler} = Before) ->
     State = stop_workers(Before),
@@ -535,6 +539,8 @@ handle_program({acks, Acks}, State) ->
 handle_program({refused, Text}, State) ->
     log(level({refused, Text}, State), "the program refuses to start: ~ts", [text(Text)]),
     State#state{halted = {refused, Text}};
+handle_program({not_handed_off, Count}, State) ->
+    State#state{left_with = {error, {not_handed_off, Count}}};
 handle_program({halt, 0, _Why}, State) ->
     program_left(State);
 handle_program({halt, 7, Why}, State) ->

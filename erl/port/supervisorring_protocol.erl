@@ -48,7 +48,7 @@
 %% supervisorring_port executes these.
 -type lifecycle_command() ::
         {attached, Version :: binary(), OsPid :: pos_integer()} | {refused, Why :: binary()}
-      | {ready} | {heartbeat} | {acks, boolean()}
+      | {ready} | {heartbeat} | {acks, boolean()} | {not_handed_off, pos_integer()}
       | {unreadable, Events :: binary(), Why :: binary()}
       | {halt, Status :: non_neg_integer(), Why :: binary()}
       | {start_workers | stop_workers, supervisorring_worker_port:group()}.

@@ -93,7 +93,7 @@ supervisor_gone(Sup) -> gen_server:cast(?MODULE, {supervisor_gone, Sup}).
 
 %% Has this member leave the ring, and waits until the casts that are held here have been passed on.
 -spec leave_ring(Forget :: boolean(), HandOverMs :: non_neg_integer()) ->
-          ok | {error, not_replicated}.
+          supervisorring_port:left().
 leave_ring(Forget, HandOverMs) ->
     Result = supervisorring_port:leave(Forget, HandOverMs),
     settle(?SETTLE_TRIES),

@@ -248,8 +248,8 @@ class BeamPort : public Process {
 
   void perform(ProcessContext& context, const Term& order) {
     static const std::set<std::string_view> kIgnored{
-        "heartbeat", "ready",         "ring",          "owners",       "notify",
-        "cancel",    "supervisor_up", "state_dropped", "child_failed", "dead_letter"};
+        "heartbeat",     "ready",         "ring",         "owners",      "notify",        "cancel",
+        "supervisor_up", "state_dropped", "child_failed", "dead_letter", "not_handed_off"};
     const std::string_view what = order[0].atom_name();
     if (kIgnored.contains(what) || perform_signal(context, what, order) ||
         perform_for_child(context, what, order))

@@ -227,10 +227,12 @@ NanoRingHooks Composition::Impl::hooks() {
       return NodeEnd{ExitStatus::handoff_failed,
                      "left the ring before any member that stays had all checkpoints. They are "
                      "still in this node's data directory: start it again, joining the others"};
+    const std::size_t failed = supervision.state()->leave.failed_handoffs;
+    supervision.state()->settings.host->handoffs_failed(failed);
     // A BEAM stops by itself, and takes any other status of its program for a fault.
-    if (gave_up || config.port || !supervision.state()->leave.handoff_failed) return gave_up;
-    return NodeEnd{ExitStatus::handoff_failed,
-                   "left the ring with children that were not handed off"};
+    if (gave_up || config.port || failed == 0) return gave_up;
+    return NodeEnd{ExitStatus::handoff_failed, "left the ring with " + std::to_string(failed) +
+                                                   " children that were not handed off"};
   };
   hooks.all_ours = [this] { return supervision.state()->resolver.all_are_ours(); };
   hooks.children_run = [this] { return supervision.any_child_runs(); };

@@ -45,6 +45,8 @@ class Host {
   // The values are those of otp/node/ring_time.h.
   virtual void time_is(std::chrono::microseconds /*correction*/,
                        std::chrono::microseconds /*doubt*/) {}
+  // This member is about to end its leave.
+  virtual void handoffs_failed(std::size_t /*count*/) {}
   // See placement/watches/read_lease.h.
   virtual void read_lease_is(Time /*now*/, Instant /*end*/) {}
   // `details` is the metadata of the telemetry event.

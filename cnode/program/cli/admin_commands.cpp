@@ -197,6 +197,10 @@ ExitStatus leave(const AdminOptions& options, const LeaveOptions& how, std::ostr
                                  std::max(options.timeout, how.wait));
   if (!answer) return fail({ExitStatus::no_answer, answer.error()});
   if (const auto why = refused(*answer, "leave/1")) return fail({ExitStatus::no_answer, *why});
+  if (answer->is_tagged("error", 2) && (*answer)[1].is_tagged("not_handed_off", 2))
+    return fail(
+        {ExitStatus::handoff_failed, options.name + " has left with " + to_text((*answer)[1][1]) +
+                                         " children that were not handed off; see its log"});
   if (!answer->is_atom("ok")) return fail({ExitStatus::no_answer, why_not_done(*answer)});
   const Left left = wait_for_end(client, options.name, options, how.wait, out);
   if (left == Left::not_yet)

@@ -21,7 +21,7 @@ enum class DataLeft : std::uint8_t {
 
 struct LeaveState {
   Duration timeout = default_options().leave_timeout;
-  bool handoff_failed = false;  // This member has left children that another one was to take.
+  std::size_t failed_handoffs = 0;  // of children that another member was to take
   DataLeft data_left = DataLeft::here;
 };
 

@@ -217,7 +217,7 @@ void SuperSup::check_leave(ProcessContext& context) {
           "this node has left without a quorum, so it is still a voter and keeps its files: "
           "start it again if the other members wait for it");
     drop_left(context, hope);
-    parts_.leave.handoff_failed = hope;
+    parts_.leave.failed_handoffs = hope ? left : 0;
     if (left > 0 && !hope && !ring_goes_on()) {
       context.log(LogLevel::info,
                   std::to_string(left) + " children stop with this member, since the ring stops");

@@ -78,6 +78,9 @@ class Beam : public Host, public HostFactory {
   }
   void time_is(std::chrono::microseconds correction, std::chrono::microseconds doubt) override;
   void read_lease_is(Time now, Instant end) override;
+  void handoffs_failed(std::size_t count) override {
+    if (count > 0) order(tuple(atom("not_handed_off"), Term::unsigned_integer(count)));
+  }
   void dead_letter(const Term& details) override { order(tuple(atom("dead_letter"), details)); }
   void child_failed(const Term& supervisor, const Term& id, const Term& reason,
                     std::optional<Duration> delay) override {

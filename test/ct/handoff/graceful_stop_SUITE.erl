@@ -28,7 +28,7 @@ a_hung_handler_does_not_fake_unsaved_data(_Config) ->
         [Id] = owned(1),
         1 = add(Id),
         ?assertExit(_, supervisorring:call(pool, Id, {run, [{sleep, 600000}]}, 200)),
-        ?assertEqual(ok, supervisorring:leave([{timeout_ms, 1000}]))
+        ?assertEqual({error, {not_handed_off, 1}}, supervisorring:leave([{timeout_ms, 1000}]))
     end),
     ?assertMatch([_], dropin_kit:lines(C, "not handed over: child")),
     ?assertEqual([], dropin_kit:lines(C, "before any member that stays")).

@@ -78,7 +78,8 @@ a_leave_that_loses_state_says_so(_Config) ->
     [A, #{node := Leaver} = B] = ring(["a", "b"], migrate, []),
     Lost = [Id || {Id, Pid} <- children(A), node(Pid) =:= Leaver],
     fault(A, take_crashes),
-    ?assertEqual(ok, move_kit:answer(B, leave_in_background(B, 1000))),
+    ?assertEqual({error, {not_handed_off, length(Lost)}},
+                 move_kit:answer(B, leave_in_background(B, 1000))),
     Warned = fun(Id) ->
                  Text = io_lib:format("state dropped: child ~b of handoff_sup: ", [Id]),
                  dropin_kit:lines(B, Text) =/= []

@@ -97,7 +97,8 @@ migrate_raises(Config) ->
 a_member_leaves_where_migrate_raises(Config) ->
     {Source, Target, _Moving} = begin_move(Config, source, raise),
     Calls = [call_in_background(Target, Id) || Id <- ?IDS],
-    ok = in(Source, fun() -> supervisorring:leave([{timeout_ms, 2000}]) end),
+    {error, {not_handed_off, _}} =
+        in(Source, fun() -> supervisorring:leave([{timeout_ms, 2000}]) end),
     ?assertEqual([], [Failed || Call <- Calls,
                                 Failed <- [answer(Target, Call)], not is_integer(Failed)]),
     ?assertEqual([], in(Target, fun() ->

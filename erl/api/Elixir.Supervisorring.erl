@@ -12,6 +12,7 @@
 %% overridden: `migrate/3' and `conflict/3' call the child's `migrate/2' and `conflict/2', `add/1'
 %% and `del/1' return `:ok', `match/1' `true' and `get_all/0' `[]'. It also defines `child_spec/1'
 %% and `dynamic/0', which is `{:dyn_child_handler, __MODULE__}', and imports `Supervisor.Spec'.
+%% `child_spec/1' calls the module's `start_link/1', if it has one.
 -module('Elixir.Supervisorring').
 
 -export([child_spec/1, start_link/1, start_link/3]).
@@ -456,7 +457,9 @@ used() ->
       "def del(_), do: :ok\n"
       "def dynamic, do: {:dyn_child_handler, __MODULE__}\n"
       "def child_spec(arg) do\n"
-      "  start = {Supervisorring, :start_link, [__MODULE__, arg, [name: __MODULE__]]}\n"
+      "  start = if function_exported?(__MODULE__, :start_link, 1),\n"
+      "    do: {__MODULE__, :start_link, [arg]},\n"
+      "    else: {Supervisorring, :start_link, [__MODULE__, arg, [name: __MODULE__]]}\n"
       "  %{id: __MODULE__, start: start, type: :supervisor}\n"
       "end\n"
       "defoverridable migrate: 3, conflict: 3,\n"

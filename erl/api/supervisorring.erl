@@ -106,7 +106,7 @@
 
 -callback init(Args :: term()) ->
     {ok, {{supervisor:strategy(), MaxR :: non_neg_integer(), MaxT :: pos_integer()}
-          | flags(),
+          | flags() | supervisor:strategy(),
           [child_spec() | {dyn_child_handler, module()}]}}
     | ignore.
 %% Returns the supervisor's flags and static children. It runs on each member.

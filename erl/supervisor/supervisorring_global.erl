@@ -42,7 +42,7 @@ init({Sup, Module, Args}) ->
     supervisorring_names:await_orphans([Sup, supervisorring_names:manager_name(Sup)]),
     case Module:init(Args) of
         {ok, {GivenFlags, Given}} ->
-            Flags = without_blanks(GivenFlags),
+            Flags = complete_flags(GivenFlags),
             Specs = complete(Given),
             Period = check(Flags, Specs),
             _ = supervisorring_on_demand:declare(Sup, Flags),
@@ -62,11 +62,15 @@ init({Sup, Module, Args}) ->
             throw({stop, {bad_return, {Module, init, Other}}})
     end.
 
-%% OTP's own flags are checked as OTP does.
-without_blanks(#{} = Flags) ->
+%% OTP's own flags are checked as OTP does. Release 1.0 of the legacy library takes only a strategy,
+%% and has Elixir's defaults.
+complete_flags(Strategy) when Strategy =:= one_for_one; Strategy =:= one_for_all;
+                              Strategy =:= rest_for_one ->
+    {Strategy, 3, 5};
+complete_flags(#{} = Flags) ->
     maps:without([Key || Key <- ?OURS, supervisorring_typed:is_blank(maps:get(Key, Flags, nil))],
                  Flags);
-without_blanks(Flags) ->
+complete_flags(Flags) ->
     Flags.
 
 %% This tells how much of a server's messages and crashes the log and the HTTP port may show.

@@ -159,6 +159,27 @@ defmodule ServerTest do
     assert call(server, :get) == 8
   end
 
+  test "a supervisor of the legacy release 1.0 starts in a tree", %{server: module} do
+    compile(module, """
+    use Supervisorring
+    def start_link(name), do: Supervisorring.start_link(__MODULE__, nil, name: name)
+    def init(_), do: {:ok, {:one_for_one, [{1, {Agent, :start_link, [Map, :new, []]},
+                                            :permanent, 5000, :worker, [Agent]}]}}
+    """)
+
+    start_supervised!({module, LegacyOne})
+    await(fn -> Supervisorring.whereis(LegacyOne, 1) end)
+
+    for {events, tag} <- [
+          {Supervisorring.Events, :supervisorring_event},
+          {NanoRing.Events, :node_event}
+        ] do
+      assert {:ok, _} = events.register()
+      events.dispatch(:news)
+      assert_receive {^tag, :news}, @wait
+    end
+  end
+
   test "def version takes effect, unless it contradicts the option", %{server: server} do
     define(server, "def version, do: 3")
     assert server.version() == 3

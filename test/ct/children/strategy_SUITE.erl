@@ -102,7 +102,7 @@ init_is_refused_as_by_otp(Config) ->
                           {one_for_one, a, 5}, {one_for_one, 1},
                           #{strategy => one_for_two}, #{intensity => -1}, #{period => 0},
                           #{auto_shutdown => now},
-                          #{auto_shutdown => all_significant, strategy => any}, one_for_one]]
+                          #{auto_shutdown => all_significant, strategy => any}, one_for_two]]
         ++ [{ok, {#{auto_shutdown => Auto}, [#{id => a, start => {m, f, []}, restart => Restart,
                                                significant => Significant}]}}
             || {Auto, Restart, Significant} <- [{never, transient, true},

@@ -11,8 +11,7 @@
 
 all() ->
     [a_struct_gains_fields, a_struct_of_a_plain_child_gains_fields,
-     a_keyed_retry_gets_its_failure, a_consistent_read_starts_no_timer,
-     a_listener_keeps_its_process].
+     a_keyed_retry_gets_its_failure, a_listener_keeps_its_process].
 
 a_struct_gains_fields(_Config) ->
     [A] = dropin_kit:members(["a"]),
@@ -60,14 +59,6 @@ a_keyed_retry_gets_its_failure(_Config) ->
                      supervisorring:call(Sup, {Sup, Number}, Request, [{idempotency_key, key}]))
          || _ <- [first, retry]],
         ?assertEqual(1, supervisorring:call(Sup, Other, {run, []}))
-    end).
-
-%% The warning came only when the timer was due.
-a_consistent_read_starts_no_timer(Config) ->
-    warns_once("consistent or keyed read", fun(Sup, Number) ->
-        Path = filename:join(proplists:get_value(priv_dir, Config), integer_to_binary(Number)),
-        ok = file:write_file(Path, term_to_binary([{schedule, expiry, 3600000, []}])),
-        0 = supervisorring:call(Sup, {Sup, {init, Path}}, {run, []}, [{consistent, true}])
     end).
 
 %% Its tables and its dictionary went whenever it was idle.

@@ -257,7 +257,7 @@ old_disks_start_beside_a_restored_cluster(_Config) ->
     embedded_kit:await_ready(Lone),
     ?assertMatch({10, _}, ring_cluster:command(node_name("app5"),
                                                words("backup old.backup"))),
-    New = voters_kit:begin_start("app9", Old, ?PRODUCTION),
+    New = voters_kit:begin_start("app9", Old ++ [First], ?PRODUCTION),
     await_output("ringnode status --name app@10.0.0.9", "this node joins neither"),
     ?assertEqual([3], add_to_all(First)),
 

@@ -1,4 +1,5 @@
-%% The row `defaults' of bench.erl: what the default settings cost, on three BEAM members.
+%% The rows `defaults' and `lease' of bench.erl: what the default settings and the read lease cost,
+%% on three BEAM members.
 %%
 %% If EARLIER names a built checkout, that release takes part. Its saves have the settings that
 %% release 0.9 needs to lose nothing, and its starts have its defaults.
@@ -11,7 +12,42 @@
 -define(CALLERS, [1, 16, 256]).
 
 -spec rows() -> [{string(), fun((file:filename()) -> term())}].
-rows() -> [{"defaults", fun(Dir) -> saves(Dir), starts(Dir) end}].
+rows() ->
+    [{"defaults", fun(Dir) -> saves(Dir), starts(Dir) end},
+     {"lease", fun(Dir) -> reads(Dir), failover(Dir) end}].
+
+reads(Dir) ->
+    Rings = [{Name, bench_quorum:ring(Dir, Release, [], 3)}
+             || {Name, Release} <- bench_quorum:releases()],
+    Rates = fun([First, Second | _] = Members) ->
+        [hd(bench_quorum:rate_and_cost(Members, Ids, Callers, has_been_updated))
+         || Owner <- [First, Second], Ids <- [active_on(Owner, First)], Callers <- [1, 16]]
+    end,
+    bench_quorum:compare("reading calls a second",
+                         [[Where, Callers] || Where <- ["local, ", "remote, "],
+                                              Callers <- ["1 caller", "16 callers"]],
+                         Rings, Rates),
+    [bench_quorum:stop(Members) || {_, Members} <- Rings].
+
+failover(Dir) ->
+    Time = fun(Release) ->
+        [First, _, Last] = Members = bench_quorum:ring(Dir, Release, [], 3),
+        Ids = active_on(Last, First),
+        OsPids = lists:join(" ", bench_quorum:on(Last, os_pids, [])),
+        Ms = bench_quorum:ms(fun() ->
+            _ = os:cmd(["kill -9 ", OsPids]),
+            bench_quorum:on(First, each, [Ids, update])
+        end),
+        bench_quorum:stop(Members -- [Last]),
+        [Ms]
+    end,
+    bench_quorum:compare("failover after kill -9", ["until all its servers have saved, ms"],
+                         bench_quorum:releases(), Time).
+
+active_on({_, Node}, Caller) ->
+    Ids = bench_quorum:on(Caller, owned_by, [Node, bench_quorum:ids(300, 100)]),
+    bench_quorum:on(Caller, each, [Ids, update]),
+    Ids.
 
 saves(Dir) ->
     [{_, Own} | Earlier] = bench_quorum:releases(),

@@ -213,6 +213,13 @@ Result<Voters> founded_voters(Founding founding, const Promises& promises, const
     return Error{std::string("no voter of this cluster is up; start the voters. ") +
                  kCheckBeforeFounding + "Run ringnode bootstrap only if all are lost for good"};
   const NodeSet members = members_of(promises);
+  // Without voters, the member that stopped last may have acknowledged writes by itself.
+  const auto has_served = [](const Promise& each) { return each.complete != ViewNumber::none; };
+  if (const NodeSet absent = without(rules.nodes, members);
+      founding == Founding::resumed && !absent.empty() &&
+      members_where(promises, has_served).empty())
+    return Error{"the latest states may be on " + listing(absent) +
+                 ", so start that. Only if it is gone for good, run ringnode bootstrap"};
   // Absent nodes count too, so that two sides of a partition cannot both found the ring.
   const Voters voters{rules.new_ring, {}, founding == Founding::ordered ? members : rules.nodes};
   if (voters.has_quorum(members)) return voters;

@@ -90,6 +90,8 @@ bool saves_without_voters(const PolicyFacts& facts) {
 }
 
 bool has_founders(const PolicyFacts& facts) {
+  // Without voters, the member that stopped last may have acknowledged writes by itself.
+  if (facts.has_states && !facts.has_served && facts.others.size() + 1 < facts.nodes) return false;
   return is_majority(facts, std::max(facts.nodes, facts.cluster_size));
 }
 

@@ -40,6 +40,7 @@ struct PolicyFacts {
   std::size_t cluster_size = 0;                   // as this member is set
   Voters voters;                                  // as this member has stored them
   LegacyMembers legacy = LegacyMembers::none;
+  bool has_served = false;            // in this run, while the ring saved without voters
   bool follows_absent_beams = false;  // This C node's BEAMs are down, and had chosen `keep_all`.
 
   // These are reasons to found the ring.
@@ -53,7 +54,8 @@ PartitionPolicy choose_policy(const PolicyFacts&);
 
 // Tells whether the ring saves under `keep_all`, where both sides of a partition acknowledge.
 bool saves_without_voters(const PolicyFacts&);
-// Tells whether so many members are up that no other side can found the ring too.
+// Tells whether so many members are up that no other side can found the ring too, and that no
+// absent member has later states.
 bool has_founders(const PolicyFacts&);
 
 }  // namespace supervisorring

@@ -85,6 +85,7 @@ std::optional<PolicyFacts> PolicyAgreement::facts() const {
                     .cluster_size = settings_.options.cluster_size,
                     .voters = views_.voters(),
                     .legacy = views_.legacy_members(),
+                    .has_served = has_served_without_voters_,
                     .follows_absent_beams = have_beams_kept_all_,
                     .has_states = has_states(),
                     .wants_to_save = is_open && !settings_.has_database && wants_to_save(),

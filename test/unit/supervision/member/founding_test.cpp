@@ -82,7 +82,26 @@ class UnsetRing : public testing::TestWithParam<std::tuple<int, bool>> {
   int names_ = 0, count_ = 0;
 };
 
-class UnsetRingOfThree : public UnsetRing {};
+class UnsetRingOfThree : public UnsetRing {
+ protected:
+  void expect_founding_by_all(std::optional<PartitionPolicy> setting) {
+    cluster.set_partitions(PartitionPolicy::keep_all);
+    const Names names = form();
+    for (const std::string& name : names) {
+      expect_service();
+      stop(name);
+    }
+
+    cluster.set_partitions(setting, sim::SimCluster::Bootstrap::manual);
+    for (const std::string& name : {names[0], names[1]}) {
+      start(name);
+      expect_no_service(name);
+      EXPECT_NE(status(name, "unavailable").bytes().find("start "), std::string::npos);
+    }
+    start(names[2]);
+    expect_service();
+  }
+};
 class UnsetPlainRing : public UnsetRing {
  protected:
   UnsetPlainRing() : UnsetRing(plain_children()) {}
@@ -219,18 +238,13 @@ TEST_P(UnsetRingOfThree, KeepsItsVotersBesideOneMemberWithAnotherSetting) {
   EXPECT_EQ(status(names.front(), "voters").size(), 4U);
 }
 
-TEST_P(UnsetRingOfThree, WithOldStatesIsNotFoundedByAMinority) {
-  cluster.set_partitions(PartitionPolicy::keep_all);
-  const Names names = form();
-  expect_service();
-  for (const std::string& name : names) cluster.crash(name);
+// A majority founded the cluster, and the writes of the member that had stopped last were lost.
+TEST_P(UnsetRingOfThree, WithOldStatesIsFoundedByAllMembersAfterAStop) {
+  expect_founding_by_all(std::nullopt);
+}
 
-  cluster.set_partitions(std::nullopt);
-  start(names[0]);
-  expect_no_service(names[0]);
-  EXPECT_TRUE(status(names[0], "unavailable").bytes().starts_with("too few of the ring's members"));
-  start(names[1]);
-  expect_service();
+TEST_P(UnsetRingOfThree, WithOldStatesTakesUpAChosenQuorumWithAllMembersAfterAStop) {
+  expect_founding_by_all(PartitionPolicy::quorum);
 }
 
 TEST_P(UnsetPlainRing, NeedsNoBootstrapAndGoesOnInAMinority) {

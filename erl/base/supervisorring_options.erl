@@ -47,7 +47,7 @@ describe(boolean) -> <<"true or false">>;
 describe(atom) -> <<"an atom">>;
 describe(map) -> <<"a map">>;
 describe(function) -> <<"a function of one argument">>;
-describe(flag) -> <<"that atom without a value">>.
+describe(flag) -> <<"that atom alone in the list, without a value">>.
 
 -spec refuse(Culprit :: term(), Expected :: binary() | [atom()]) -> no_return().
 refuse(Culprit, Expected) -> error({supervisorring, {bad_option, Culprit}, {expected, Expected}}).

@@ -1,10 +1,10 @@
 %% A change of a child outlives the node that was to make it: the child's next owner makes it.
 %%
 %% The node that is lost may have made the change. So if the next one finds nothing left to do, that
-%% is success.
+%% is success. But a child that runs may be another caller's, which only its owner can tell.
 -module(supervisorring_change).
 
--export([make/2, again/3, first_attempt/1, next_attempt/2, is_repeat/1, without_attempt/1]).
+-export([make/2, again/3, first_attempt/1, next_attempt/2, without_attempt/1]).
 
 %% Asks the port program, which repeats the change (cnode/supervision/supervisor/make_change.h).
 %% It answers `again' if it has been restarted meanwhile.
@@ -17,7 +17,6 @@ make(Function, Args) ->
 
 %% The answer to a change that another member may have made before.
 -spec again(Function :: atom(), Args :: [term()], Answer :: term()) -> term().
-again(start_child, _, {error, {already_started, Pid}}) -> {ok, Pid};
 again(restart_child, [Sup, Id], {error, running} = Running) ->
     case supervisorring_lookup:whereis(Sup, Id) of
         undefined -> Running;
@@ -45,10 +44,6 @@ next_attempt(#{'$attempt' := {Request, Number}} = Spec, Step) ->
     Spec#{'$attempt' := {Request, Number + Step}};
 next_attempt(Spec, _Step) ->
     Spec.
-
--spec is_repeat(Spec :: term()) -> boolean().
-is_repeat(#{'$attempt' := {_Request, Number}}) -> Number > 0;
-is_repeat(_Spec) -> false.
 
 -spec without_attempt(Spec :: term()) -> term().
 without_attempt(#{} = Spec) -> maps:remove('$attempt', Spec);

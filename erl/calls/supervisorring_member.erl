@@ -108,13 +108,15 @@ start_child(Sup, Spec) ->
             end
     end.
 
+%% The members write their own list. A handler's add/1 has to follow even if the caller dies.
 start_at_owner(Sup, Spec) ->
-    Owner = owner(Sup, Spec),
-    IsDirect = runs_here(Sup) andalso supervisorring_routing:is_ours(Owner),
-    case IsDirect andalso supervisorring_supervisors:handlers(Sup) of
-        false -> start_and_keep(Sup, Spec);
-        [] -> add_child(Sup, Owner, supervisorring_change:first_attempt(Spec));
-        [_ | _] -> supervisorring_detached:run(fun() -> start_for_handler(Sup, Owner, Spec) end)
+    case supervisorring_supervisors:handlers(Sup) of
+        [_ | _] ->
+            Keep = fun(Started) -> keep(Sup, Spec, Started) end,
+            supervisorring_detached:run(fun() -> start(Sup, start_new_child, Spec, Keep) end);
+        [] ->
+            First = supervisorring_change:first_attempt(Spec),
+            start(Sup, add_child, First, fun(Added) -> Added end)
     end.
 
 %% A pinned child is placed by the program.
@@ -123,28 +125,18 @@ owner(Sup, #{id := Id}) -> supervisorring_ring:owner(Sup, Id);
 owner(Sup, {Id, _, _, _, _, _}) -> supervisorring_ring:owner(Sup, Id);
 owner(_Sup, _NoSpec) -> undecided.
 
-%% The owner starts the child, and answers when the members have it in their list.
-add_child(Sup, Owner, Spec) ->
-    case ask_owner(Sup, Owner, {add_child, Spec}) of
-        {answer, Answer} -> Answer;
-        refused -> start_and_keep(Sup, Spec);
-        lost -> start_and_keep(Sup, supervisorring_change:next_attempt(Spec, 1))
-    end.
-
-%% A start on this member crosses its port anyway. An owner that is lost may have started the child.
-start_for_handler(Sup, Owner, Spec) when Owner =:= node() ->
-    start_and_keep(Sup, Spec);
-start_for_handler(Sup, Owner, Spec) ->
-    case ask_owner(Sup, Owner, {start_new_child, Spec}) of
+%% If the owner cannot be asked directly, the program finds it, or the next one.
+start(Sup, Request, Spec, Then) ->
+    Owner = owner(Sup, Spec),
+    IsDirect = runs_here(Sup) andalso supervisorring_routing:is_ours(Owner),
+    case IsDirect andalso ask_owner(Sup, Owner, {Request, Spec}) of
         {answer, Answer} ->
-            keep(Sup, Spec, Answer);
-        refused ->
-            start_and_keep(Sup, Spec);
+            Then(Answer);
         lost ->
-            Args = [Sup, Spec],
-            request(start_child, Args, fun(Answer) ->
-                keep(Sup, Spec, supervisorring_change:again(start_child, Args, Answer))
-            end)
+            First = supervisorring_change:first_attempt(Spec),
+            request(start_child, [Sup, supervisorring_change:next_attempt(First, 1)], Then);
+        _ ->
+            request(start_child, [Sup, Spec], Then)
     end.
 
 %% One that has just left the ring, is lost, or has not started the supervisor yet is not the owner.
@@ -162,27 +154,13 @@ ask_owner(Sup, Owner, Request) ->
         exit:{Reason, _} -> {answer, {error, Reason}}
     end.
 
-%% The port program finds the owner, and repeats the request at the next one if that is lost.
-start_and_keep(Sup, Spec) ->
-    in_two_steps(start_child, [Sup, Spec], fun(Started) -> keep(Sup, Spec, Started) end).
-
-%% The second step changes the list of children, which has to follow even if the caller dies.
-in_two_steps(Function, Args, Then) ->
-    supervisorring_detached:run(fun() -> request(Function, Args, Then) end).
-
 keep(Sup, Spec, Started) when element(1, Started) =:= ok ->
     Id = case Spec of #{id := Of} -> Of; _ -> element(1, Spec) end,
     case handler(Sup, Id) of
-        the_ring -> in_place_of_ok(request(keep_child, [Sup, Id, Spec]), Started);
         none -> {error, {cannot_match_handler, Id}};
         Handler ->
             Given = supervisorring_change:without_attempt(Spec),
             setelement(1, Started, change_list(Sup, Id, Given, fun() -> Handler:add(Given) end))
-    end;
-keep(Sup, Spec, {error, {already_started, Pid}} = Running) ->
-    case supervisorring_change:is_repeat(Spec) of
-        true -> keep(Sup, Spec, {ok, Pid});
-        false -> Running
     end;
 keep(_Sup, _Spec, NotStarted) ->
     NotStarted.
@@ -190,11 +168,12 @@ keep(_Sup, _Spec, NotStarted) ->
 %% The handler's del/1 has the last word.
 -spec delete_child(supervisorring:sup(), supervisorring:id()) -> term().
 delete_child(Sup, Id) ->
-    in_two_steps(delete_child, [Sup, Id], fun(Deleted) -> forget(Sup, Id, Deleted) end).
+    Forget = fun(Deleted) -> forget(Sup, Id, Deleted) end,
+    supervisorring_detached:run(fun() -> request(delete_child, [Sup, Id], Forget) end).
 
 forget(Sup, Id, ok) ->
     case handler(Sup, Id) of
-        the_ring -> request(forget_child, [Sup, Id]);
+        the_ring -> ok;
         none -> {error, {cannot_match_handler, Id}};
         Handler -> change_list(Sup, Id, deleted, fun() -> Handler:del(Id) end)
     end;
@@ -212,9 +191,6 @@ change_list(Sup, Id, SpecOrDeleted, Change) ->
             end,
             Answer
     end.
-
-in_place_of_ok({error, _} = Error, _Started) -> Error;
-in_place_of_ok(Answer, Started) -> setelement(1, Started, Answer).
 
 %% The first handler of the supervisor that matches the id. Without any handler the members of the
 %% ring keep the list themselves.

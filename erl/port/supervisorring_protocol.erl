@@ -22,10 +22,9 @@
 %% restarts, the BEAM kills all candidates and resumes every paused child, except one whose commit
 %% is unanswered, which the restarted program repeats.
 %%
-%% The BEAM also repeats unanswered requests. A start carries its request's tag, so a repeat gets
-%% the same pid. A change for another member is recorded before it is sent, so a repeat that finds
-%% it made counts as a success. If that member is lost, the port program asks the next owner, and
-%% the record stays until the request is answered.
+%% The BEAM also repeats unanswered requests. A call to a supervisor that starts a child carries its
+%% tag, so a repeat gets the same pid. A `request' that changes a child is recorded until it is
+%% answered, so a repeat that finds the change made counts as a success (supervisorring_change).
 -module(supervisorring_protocol).
 
 -export_type([command/0, lifecycle_command/0, process_command/0, member_command/0, event/0]).

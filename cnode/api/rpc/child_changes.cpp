@@ -2,24 +2,40 @@
 
 #include "api/rpc/answers.h"
 #include "cluster/member/peer_messages.h"
-#include "otp/supervisor/start_answer.h"
 #include "otp/supervisor/start_attempt.h"
 #include "otp/term/answer.h"
 #include "supervision/supervisor/change_request.h"
 #include "supervision/supervisor/failing_children.h"
 #include "supervision/supervisor/make_change.h"
+#include "worker/child/native_process.h"
 
 namespace supervisorring {
 
 namespace {
+
+bool is_beside_beam(const ChangeParts& parts) {
+  return parts.settings.host->kind() == MemberKind::beam;
+}
 
 // Has the owner's local supervisor carry out a change, or pass it on to the child's holder.
 void change_at(ProcessContext& context, const ChangeParts& parts, const ApiResult& owner,
                const Term& sup, const Term& request, ApiAnswer then) {
   if (const Term* why = why_nobody(owner)) return then(context, error_answer(*why));
   if (auto* none = std::get_if<RpcError>(&owner)) return then(context, *none);
-  request_change(context, parts.peers, parts.views.view(), sup, std::get<Term>(owner), request,
-                 std::move(then));
+
+  // As in OTP, a BEAM waits for its own supervisor however long that takes.
+  const Term& node = std::get<Term>(owner);
+  const bool is_patient = is_beside_beam(parts) && node == context.node_name();
+  const bool may_retry = has_next_owner(parts.peers, parts.views.view(), node);
+  context.call(tuple(sup, node), request, {is_patient ? kForever : kChangeTimeout},
+               [then = std::move(then), may_retry](ProcessContext& own, const CallResult& result) {
+                 then(own, answer_of_member(result, may_retry));
+               });
+}
+
+// A BEAM runs add/1 and del/1 of a handler itself, in the process of the caller.
+bool caller_writes_list(const ChangeParts& parts, const Term& sup) {
+  return is_beside_beam(parts) && !parts.supervisors.find(sup)->handlers.empty();
 }
 
 void change(ProcessContext& context, const ChangeParts& parts, const Term& sup, const Term& id,
@@ -38,7 +54,8 @@ void api_delete_child(ProcessContext& context, const ChangeParts& parts, const T
          [parts, sup, id, then](ProcessContext& ctx, ApiResult answer) {
            const Term* value = std::get_if<Term>(&answer);
            if (!value || !value->is_atom("ok")) return then(ctx, answer);
-           if (parts.supervisors.find(sup)->is_unlisted(id)) return then(ctx, answer);
+           if (parts.supervisors.find(sup)->is_unlisted(id) || caller_writes_list(parts, sup))
+             return then(ctx, answer);
            if (parts.supervisors.find(sup)->list->spreads_itself() &&
                parts.proxy.ask(ctx, sup, "forget_child", {sup, id}, then))
              return;
@@ -65,8 +82,9 @@ bool owner_keeps(const ChangeParts& parts, const Term& sup, const ChildSpec& chi
   return parts.peers.is_ours(*node, parts.views.view());
 }
 
+// `spec` has the number of the attempt. A handler gets the spec as the user has `given` it.
 void api_start_child(ProcessContext& context, const ChangeParts& parts, const Term& sup,
-                     const Term& spec, ApiAnswer then) {
+                     const Term& spec, const Term& given, ApiAnswer then) {
   auto checked = parts.children.parse(spec);
   if (auto* reason = std::get_if<Term>(&checked)) return then(context, error_answer(*reason));
 
@@ -79,14 +97,10 @@ void api_start_child(ProcessContext& context, const ChangeParts& parts, const Te
   const Term request = tuple(atom("start_child"), spec);
   change_at(context, parts, owner, sup,
             node ? asked_by_user(parts.peers, parts.views.view(), *node, request) : request,
-            [parts, sup, child, spec, then](ProcessContext& ctx, ApiResult answer) {
+            [=](ProcessContext& ctx, ApiResult answer) {
               const Term* value = std::get_if<Term>(&answer);
-              if (value && is_repeat(spec) &&
-                  read_start_answer(*value).kind == StartAnswer::Kind::ran_already) {
-                const Term& already_started = (*value)[1];
-                answer = ok_answer(already_started[1]);
-              }
-              if (!value || !is_started(*value)) return then(ctx, answer);
+              if (!value || !is_started(*value) || caller_writes_list(parts, sup))
+                return then(ctx, answer);
 
               const auto kept = [then, started = *value](ProcessContext& in, const Term& result) {
                 if (result.is_tagged("error", 2)) return then(in, result);
@@ -95,8 +109,9 @@ void api_start_child(ProcessContext& context, const ChangeParts& parts, const Te
                 told.insert(told.end(), pid_and_info.begin(), pid_and_info.end());
                 then(in, Term::tuple(std::move(told)));
               };
-              if (!parts.supervisors.find(sup)->list->spreads_itself() ||
-                  !parts.proxy.ask(ctx, sup, "keep_child", {sup, child->id, spec}, kept))
+              if (!parts.supervisors.find(sup)->list->spreads_itself())
+                parts.spec_writer.keep(ctx, sup, given, answer_as_term(kept), child);
+              else if (!parts.proxy.ask(ctx, sup, "keep_child", {sup, child->id, spec}, kept))
                 parts.spec_writer.keep(ctx, sup, spec, answer_as_term(kept), child);
             });
 }
@@ -165,19 +180,17 @@ void define_list_writes(Node& node, const ChangeParts& parts) {
 }  // namespace
 
 void define_child_changes(Node& node, const ChangeParts& parts) {
-  const RpcFunction start_child =
-      make_change("start_child", [parts](ProcessContext& ctx, const auto& a, ApiAnswer then) {
-        api_start_child(ctx, parts, a[0], a[1], std::move(then));
-      });
-  const auto start_attempt = [=](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+  const auto start_child = [parts](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     const SupervisorState* const sup = parts.supervisors.find(a[0]);
     Term& spec = a[1];
-    // A handler gets the spec as the user gave it.
-    if (sup == nullptr || !sup->list->spreads_itself()) spec = with_attempt(spec, std::nullopt);
-    else if (!attempt_in(spec)) spec = with_attempt(spec, StartAttempt{ctx.make_ref()});
-    start_child(ctx, std::move(a), std::move(done));
+    const Term given = with_attempt(spec, std::nullopt);
+    if (sup != nullptr && sup->list->spreads_itself() && !attempt_in(spec))
+      spec = with_attempt(spec, StartAttempt{ctx.make_ref()});
+    make_change("start_child", [parts, given](ProcessContext& in, const auto& b, ApiAnswer then) {
+      api_start_child(in, parts, b[0], b[1], given, std::move(then));
+    })(ctx, std::move(a), std::move(done));
   };
-  node.define_function("supervisorring", "start_child", 2, start_attempt);
+  node.define_function("supervisorring", "start_child", 2, start_child);
 
   const auto define = [&](const char* name, Change change) {
     node.define_function("supervisorring", name, 2, make_change(name, std::move(change)));

@@ -55,4 +55,11 @@ inline Term with_attempt(const Term& spec, const std::optional<StartAttempt>& at
   return Term::map(std::move(pairs));
 }
 
+// Returns the spec for a repeat. `request` stands for one whose first attempt had no number.
+inline Term next_attempt(const Term& spec, const Term& request, std::int64_t step = 1) {
+  StartAttempt attempt = attempt_in(spec).value_or(StartAttempt{request});
+  attempt.number += step;
+  return with_attempt(spec, attempt);
+}
+
 }  // namespace supervisorring

@@ -2,6 +2,8 @@
 
 namespace supervisorring {
 
+constexpr Duration kClaimsRunOut = std::chrono::seconds(6);
+
 Route ChildRoutes::route(const Term& id, Need need, Instant now) const {
   const Route here{Route::Kind::here}, wait{Route::Kind::wait};
   if (parts_.open.contains(id)) return route_in_handoff(id, need);
@@ -19,8 +21,8 @@ Route ChildRoutes::route(const Term& id, Need need, Instant now) const {
     return holder ? Route{Route::Kind::there, *holder} : wait;
   }
 
-  const Route found =
-      parts_.holders.are_inferred() ? route_by_guess(id, need, now) : route_by_records(id, need);
+  const Route found = parts_.holders.are_inferred() ? route_by_guess(id, need, now)
+                                                    : route_by_records(id, need, now);
   // The list that is being read may name the child.
   const bool needs_list =
       need == Need::start || need == Need::end || need == Need::entry || need == Need::exec;
@@ -44,7 +46,7 @@ Route ChildRoutes::route_in_handoff(const Term& id, Need need) const {
   return out.is_past_return(id) || !parts_.children.running(id) ? wait : here;
 }
 
-Route ChildRoutes::route_by_records(const Term& id, Need need) const {
+Route ChildRoutes::route_by_records(const Term& id, Need need, Instant now) const {
   const Route here{Route::Kind::here}, wait{Route::Kind::wait};
   const bool looks = need == Need::process || need == Need::name;
   const KnownChild* const child = parts_.children.find(id);
@@ -78,9 +80,10 @@ Route ChildRoutes::route_by_records(const Term& id, Need need) const {
   if (owner && *owner != parts_.members.self()) return {Route::Kind::there, *owner};
 
   // A child that the store has not given to this member may run on the other side of a partition.
+  // A start_child waits until the claim of a dead member has run out, and then gets the refusal.
   const auto* const retry = parts_.saved->arbitrates() ? parts_.retries.find(id) : nullptr;
-  if (retry && retry->last.cause == Failure::Cause::store &&
-      (need == Need::end || need == Need::entry))
+  if (retry && retry->last.cause == Failure::Cause::store && !looks && need != Need::exec &&
+      (need == Need::end || need == Need::entry || now - retry->since < kClaimsRunOut))
     return wait;
   const bool is_due =
       parts_.starts.is_starting(id) || (child && child->queued_to_start && child->wanted);

@@ -34,7 +34,7 @@ class ChildRoutes {
  private:
   Route route_in_handoff(const Term& id, Need) const;
   // These two are for a child that is not in the table here.
-  Route route_by_records(const Term& id, Need) const;
+  Route route_by_records(const Term& id, Need, Instant now) const;
   Route route_by_guess(const Term& id, Need, Instant now) const;
 
   const Parts parts_;

@@ -14,6 +14,7 @@
 #include "cluster/member/supervisor_definition.h"
 #include "otp/node/process.h"
 #include "otp/supervisor/child_spec.h"
+#include "otp/supervisor/start_attempt.h"
 #include "storage/interface/named_change.h"
 #include "supervisorring/result.h"
 
@@ -61,6 +62,8 @@ class SpecSource : public std::enable_shared_from_this<SpecSource> {
   // A later attempt of the request that brings this spec has succeeded
   // (otp/supervisor/start_attempt.h).
   virtual bool is_void(const Term& /*spec*/) const { return false; }
+  // Returns the attempt that has written the child down, if the list remembers that.
+  virtual std::optional<StartAttempt> attempt_of(const Term& /*id*/) const { return {}; }
   // True: members hear of a change by themselves, and what is not written down may not run.
   virtual bool spreads_itself() const { return false; }
   // True: add() may begin before the child has started, and is retracted if the start fails.

@@ -53,6 +53,9 @@ class ListOfSupervisor : public SpecSource {
   bool keeps(const Term& id) const override { return lists_.keeps(supervisor_, id); }
   bool is_confirmed(const Term& id) const override { return lists_.is_confirmed(supervisor_, id); }
   bool is_void(const Term& spec) const override { return lists_.is_void(spec); }
+  std::optional<StartAttempt> attempt_of(const Term& id) const override {
+    return attempt_in(lists_.spec_of(tuple(supervisor_, id)).value_or(Term()));
+  }
 
   OrReason<ChildSpec> parse(const Term& spec) override { return lists_.parse(spec); }
   void find_keeper(ProcessContext& context, const Term&, Found then) override {

@@ -64,10 +64,10 @@ class SpecStore {
   virtual void confirm(ProcessContext&, const Term& supervisor, const Term& id, Answer then) = 0;
   virtual bool is_confirmed(const Term& supervisor, const Term& id) const = 0;
   virtual bool is_void(const Term& /*spec*/) const { return false; }
+  virtual std::optional<Term> spec_of(const Term& key) const = 0;  // by {Supervisor, Id}
 
  protected:
   using Visit = std::function<void(const Term& key, const Term& spec)>;
-  virtual std::optional<Term> spec_of(const Term& key) const = 0;
   virtual void visit_specs(const Visit&) const = 0;
 
   void spec_changed(ProcessContext&, const Term& key);

@@ -14,10 +14,6 @@ namespace {
 
 const Term kSetsKey = tuple(atom("nano_ring"), atom("sets"));
 
-PortRequests::Parts request_parts(SupervisionState& all) {
-  return {all.peers, all.supervisors, all.views, all.resolver, all.faults, all.stores.store};
-}
-
 Result<LwwSet> read_set(const Term& term) {
   auto received = LwwStruct::from_term(term);
   return received ? member_set(*std::move(received)) : Result<LwwSet>(Error{received.error()});
@@ -80,7 +76,7 @@ PortSupervision::PortSupervision(Node& node, Supervision& supervision,
       attach_(std::move(attach)),
       leave_(std::move(leave)),
       beam_(node, *attach_),
-      requests_(node, beam_, request_parts(*supervision.state()), leave_) {
+      requests_(node, beam_, leave_) {
   supervision_.state()->set_host(beam_, beam_);
   supervision_.state()->faults.set_runs_as_cpp(
       [this](const ChildKey& child) { return would_run_as_cpp(*supervision_.state(), child); });

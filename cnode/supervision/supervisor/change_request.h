@@ -1,11 +1,8 @@
-// request_change: asks a member's supervisor to change a child.
+// The requests by which a member asks another one's supervisor to change a child, and the answers.
 //
 // The supervisor may end before the caller hears of that, as it does after its member has left. The
 // answer is then one on which callers ask the child's next owner (make_change.h).
 #pragma once
-
-#include <functional>
-#include <utility>
 
 #include "cluster/member/peers.h"
 #include "cluster/member/requests.h"
@@ -36,16 +33,6 @@ inline Term answer_of_member(const CallResult& result, bool may_retry) {
   if (result.value.is_atom("noproc")) return member_has_left();
   if (result.value.is_atom("shutdown")) return member_is_gone();
   return answer_to_change(result);
-}
-
-inline void request_change(ProcessContext& context, const Peers& peers, const View* view,
-                           const Term& sup, const Term& node, const Term& request,
-                           std::function<void(ProcessContext&, const Term& answer)> then) {
-  context.call(tuple(sup, node), request, CallOptions{kChangeTimeout},
-               [then = std::move(then), may_retry = has_next_owner(peers, view, node)](
-                   ProcessContext& own, const CallResult& result) {
-                 then(own, answer_of_member(result, may_retry));
-               });
 }
 
 }  // namespace supervisorring

@@ -97,7 +97,8 @@ void LocalRequests::dispatch(ProcessContext& context, Call call) {
       return context.reply(from, sup_.servers->load_of(request.id, context.time().now));
     if (request.is(Kind::add_child, Kind::add_child_here) && from.is_tuple(2))
       return add_child(context, from, request.argument());
-    if (request.is(Kind::start_new_child)) watch_for_slow_start(context, sup_, request.argument());
+    if (request.is(Kind::start_new_child) && from.is_tuple(2))
+      return start_new_child(context, from, request);
   }
   carry_out(context, std::move(call));
 }
@@ -123,6 +124,21 @@ void LocalRequests::carry_out(ProcessContext& context, Call call) {
   note_end_requested(context, request);
   sup_.local->call(id, request.term(), context.time().now, request.spec);
   local_.perform(context);
+}
+
+void LocalRequests::start_new_child(ProcessContext& context, const Term& from,
+                                    const SupRequest& request) {
+  // A BEAM waits for its own supervisor, and stores the spec however late that answers.
+  const bool is_patient = parts_.settings.host->kind() == MemberKind::beam && from[0].is_pid() &&
+                          from[0].node() == context.node_name();
+  if (!is_patient) watch_for_slow_start(context, sup_, request.argument());
+  if (!is_repeat(request.argument())) return carry_out(context, {request, asked_by::Process{from}});
+
+  const auto started = [this, from, spec = request.argument()](ProcessContext& own,
+                                                               const Term& answer) {
+    own.reply(from, answer_to_attempt(sup_, spec, answer));
+  };
+  carry_out(context, {request, asked_by::Code{started, from[1]}});
 }
 
 void LocalRequests::delete_child(ProcessContext& context, const Call& call) {
@@ -215,6 +231,12 @@ std::optional<Term> LocalRequests::answered_at_once(const SupRequest& request) c
     const bool is_gone = sup_.manager && sup_.manager->routes().is_gone_for_good(request.id);
     return is_gone ? atom("ok") : error_answer(atom("restarting"));
   }
+  // A start between two attempts of the manager would take the id of a child that exists.
+  if (request.is(Kind::start_child, Kind::start_new_child) && !minority && sup_.manager &&
+      sup_.saved->arbitrates() && !sup_.manager->starts().fails_by_itself(request.id))
+    if (const auto failing = sup_.manager->starts().failing_start(request.id))
+      if (const SharedSpec spec = sup_.manager->names().spec_of(request.id))
+        return error_answer(tuple(failing->reason, to_child_record(*spec, atom("undefined"))));
   // A minority starts nothing, and deletes nothing that the majority may run.
   const bool starts = request.is(Kind::start_child, Kind::start_new_child, Kind::restart_child);
   if (!minority || !(starts || deletes)) return std::nullopt;

@@ -50,6 +50,7 @@ class LocalRequests {
   void dispatch(ProcessContext&, Call);
   void carry_out(ProcessContext&, Call);
 
+  void start_new_child(ProcessContext&, const Term& from, const SupRequest&);
   void delete_child(ProcessContext&, const Call&);
   void add_child(ProcessContext&, const Term& from, const Term& spec);
   std::pair<Term, SharedSpec> to_keep(const Term& spec, const SharedSpec& parsed) const;

@@ -30,11 +30,8 @@ class ChangeInProgress final : public Process {
   }
 
   void handle_message(ProcessContext& context, const Term&) override {
-    if (auto attempt = attempt_in(arguments_[1]);
-        attempt && name_ == "start_child" && may_be_made_) {
-      ++attempt->number;
-      arguments_[1] = with_attempt(arguments_[1], attempt);
-    }
+    if (name_ == "start_child" && may_be_made_)
+      arguments_[1] = next_attempt(arguments_[1], context.make_ref());
     // The store answers in another process, which must not be the one that exits.
     change_(context, arguments_,
             [this, pid = context.self()](ProcessContext& in, const Answer& answer) {
@@ -69,8 +66,6 @@ class ChangeInProgress final : public Process {
     const Term why = answer.is_tagged("error", 2) ? answer[1] : Term();
     const bool ends = name_ == "terminate_child" || name_ == "delete_child";
     if (ends && why.is_atom("not_found")) return finish(context, atom("ok"));
-    if (name_ == "start_child" && why.is_tagged("already_started", 2))
-      return finish(context, ok_answer(why[1]));
     if (name_ != "restart_child" || !why.is_atom("running")) return finish(context, answer);
     context.erpc(context.node_name(), atom("supervisorring"), atom("whereis"), arguments_,
                  kListTimeout, [this, answer](ProcessContext& own, const CallResult& found) {

@@ -1,7 +1,8 @@
 // A change of a child outlives the member that was to make it: the child's next owner makes it.
 //
 // The member that is lost may have made the change. So if the next one finds nothing left to do,
-// that is success. A C node and a port program both repeat their changes here.
+// that is success. But a child that runs may be another caller's, which only its owner can tell
+// (spec_writer.h). A C node and a port program both repeat their changes here.
 #pragma once
 
 #include "otp/node/node.h"

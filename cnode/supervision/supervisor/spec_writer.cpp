@@ -64,6 +64,27 @@ void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec
   before.list->add(context, listed ? *listed : *child, to_list, kept);
 }
 
+Term answer_to_attempt(const SupervisorState& sup, const Term& spec, const Term& answer) {
+  const StartAnswer found = read_start_answer(answer);
+  if (found.kind != StartAnswer::Kind::ran_already || !is_repeat(spec)) return answer;
+  const Term& id = *id_in(spec);
+
+  // Any repeat writes the entry anew, so only that of a first attempt names the child's creator.
+  if (const auto listed = sup.list->attempt_of(id))
+    return !listed->is_repeat() && listed->request == attempt_in(spec)->request
+               ? ok_answer(found.pid)
+               : answer;
+
+  // No other start has been answered for a child that has yet to get into its list.
+  const auto running = sup.local->find(id);
+  const auto checked = sup.list->parse(spec);
+  const auto* const asked = std::get_if<ChildSpec>(&checked);
+  const bool is_unfinished = running && asked != nullptr && *asked == running->spec &&
+                             asked->restart != RestartType::temporary && !sup.list->keeps(id) &&
+                             sup.manager && !sup.manager->names().spec_of(id);
+  return is_unfinished ? ok_answer(found.pid) : answer;
+}
+
 void AddedChild::keep(ProcessContext& context) {
   keeps_ = true;
   spec_writer_.keep(context, sup_->name, spec_, when_kept(), parsed_);
@@ -77,7 +98,7 @@ SpecSource::Answer AddedChild::when_kept() {
 }
 
 void AddedChild::started(ProcessContext& context, const Term& answer) {
-  started_ = answer;
+  started_ = answer_to_attempt(*sup_, spec_, answer);
   if (keeps_) return kept_ ? this->answer(context) : void();
   const StartAnswer::Kind kind = read_start_answer(answer).kind;
   if (is_proposed_ && kind != StartAnswer::Kind::started) return retract_proposal(context);
@@ -85,7 +106,7 @@ void AddedChild::started(ProcessContext& context, const Term& answer) {
   const bool is_listed = id && sup_->list->keeps(*id);
   // A port program repeats the request that its predecessor has begun.
   const bool was_begun = kind == StartAnswer::Kind::started && was_there_ && is_listed;
-  // Whoever repeats a start_child takes `already_started` for success, also without an attempt.
+  // A caller that is told `already_started` relies on the child as well.
   const bool is_early =
       kind == StartAnswer::Kind::ran_already && is_listed && !sup_->list->is_confirmed(*id);
   if (kind == StartAnswer::Kind::ran_already && is_repeat(spec_))

@@ -42,6 +42,10 @@ class SpecWriter {
   ClosureWarning closures_;
 };
 
+// Takes the supervisor's answer to a start of `spec`. Returns {ok, Pid} in place of
+// `already_started` if an earlier attempt of the same request is known to have started that child.
+Term answer_to_attempt(const SupervisorState&, const Term& spec, const Term& answer);
+
 // A child that somebody adds. It is written down while it starts, so that this takes no longer than
 // the slower of both; then the caller is answered. What did not start is taken out again.
 class AddedChild : public std::enable_shared_from_this<AddedChild> {

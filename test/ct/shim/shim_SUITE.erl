@@ -185,13 +185,15 @@ a_silent_member_is_passed_over_for_a_question(Config) ->
 
 a_change_is_made_by_another_member_when_one_is_lost(Config) ->
     Dying = fake("dying", "start_child(_, _) -> halt(0).", Config),
-    Other = fake("other", "start_child(_, _) -> {error, {already_started, self()}}.", Config),
+    %% Only the owner can tell whose child runs, and it needs to know of the repeat.
+    Other = fake("other", "start_child(_, #{'$attempt' := {_, 0}}) -> first;"
+                          "start_child(_, _) -> {error, {already_started, self()}}.", Config),
     members(Config, [Dying, Other]),
     in(Config, fun() ->
-        ?assertMatch({ok, _}, supervisorring:start_child(?SUP, my_sup:counter(c1))),
+        Start = fun() -> supervisorring:start_child(?SUP, #{id => c1, start => {m, f, []}}) end,
+        ?assertMatch({error, {already_started, _}}, Start()),
         %% Now the first one cannot even be reached, so it has not started the child.
-        ?assertMatch({error, {already_started, _}},
-                     supervisorring:start_child(?SUP, my_sup:counter(c1)))
+        ?assertEqual(first, Start())
     end).
 
 what_the_member_raises_is_raised(Config) ->

@@ -42,6 +42,16 @@ TEST_P(ChangeOfAChild, OutlivesTheMemberThatMakesIt) {
   EXPECT_TRUE(ends || cluster.run_until(runs, std::chrono::seconds(5)));
 }
 
+// The repeat took `already_started` for the result of its own first attempt.
+TEST_F(ChangeOfAChild, ARepeatedStartOfAnotherCallersChildFails) {
+  std::string name = "c";
+  while (cluster.owner(kN1, name) != kN3) name += "c";
+  const Term spec = sim::SimCluster::spec_of(name);
+  EXPECT_EQ(answer("start_child", spec).substr(0, 5), "{ok,<");
+  const std::string said = answer("start_child", spec, 0);
+  EXPECT_TRUE(said.starts_with("{error,{already_started,<")) << said;
+}
+
 // The answer of the store ended the peer process, instead of the process that repeated the change.
 TEST_F(ChangeOfAChild, ARepeatThatWaitsForTheStoreEndsNoOtherProcess) {
   const auto run = [&](const ProcessWork& work) {

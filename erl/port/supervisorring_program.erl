@@ -19,6 +19,8 @@
 
 -define(SHORT_LIFE_MS, 1000).
 -define(SHORT_LIVES, 3).
+%% cnode/cluster/member/host.h has the same status.
+-define(RESTARTS_EMPTY, 75).
 -define(FIRST_BACK_OFF_MS, 100).
 -define(MAX_BACK_OFF_MS, 5000).
 -define(WRITE_AGAIN_MS, 1).
@@ -174,8 +176,8 @@ short_lives(_Reason, _Lived, _Short) -> 0.
 
 %% A superseded member ends its program only so that the next one sets the data aside.
 -spec is_planned(reason()) -> boolean().
-is_planned({halt, _Status, Why}) when is_binary(Why) ->
-    string:prefix(Why, "the cluster has been recovered") =/= nomatch;
+is_planned({halt, ?RESTARTS_EMPTY, _Why}) ->
+    true;
 is_planned(_Reason) ->
     false.
 

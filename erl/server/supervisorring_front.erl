@@ -9,6 +9,20 @@
 %%   supervisorring_idleness     when to passivate the server, or to erase its record
 %%   supervisorring_hibernation  when the front and the handler hibernate
 %%   supervisorring_host         the store, the supervisor and the timers' clock
+%%
+%% Its state is `phase' and `closing'. These pairs are legal:
+%%
+%%   phase         closing = none                   any other closing
+%%   idle          It waits, with an empty queue.   It waits for the last write, and then closes.
+%%   activating    A new handler starts.            The same, and only the queue is served next.
+%%   deleting      The same, and nothing is saved.  The same.
+%%   {request, ..} A call or a cast runs.           The same.
+%%   {other, ..}   Any other callback runs.         The same.
+%%   {stopping, _} It waits for the last write, and then restarts the handler, in either case.
+%%
+%% Two more fields qualify any of these. `ending' is set from the handler's last event until its
+%% exit, and selects the clause of crashed/2. `handoff' goes from `none' to `waits' to `pauses_by'
+%% and back, and only serve/3 acts on it.
 -module(supervisorring_front).
 
 -include("../supervisorring.hrl").

@@ -269,7 +269,7 @@ class BeamPort : public Process {
   }
 
   void halt(ProcessContext& context, const Term& order) {
-    if (order[2].bytes().starts_with(kSuperseded)) {
+    if (order[1] == integer(kRestartsEmpty)) {
       shim_->config.on_superseded();
       return beam_kill_program(context, Duration());
     }

@@ -222,7 +222,7 @@ class ChildManagerCluster : public testing::Test {
   void perform(Member&, MgrFailing&) {}
   void perform(Member& m, MgrReport& e) { m.reports.push_back(e.text); }
 
-  // ---- commands of handoffs, as supervision/supervisor/instances.h executes them for C++ children
+  // ---- commands of handoffs, as supervision/supervisor/handoff_commands.h executes them
   using Ticket = handoff::Ticket;
   using Done = handoff::Done;
   std::optional<Done> run(Member& m, const Ticket& ticket, const handoff::Pause& pause) {

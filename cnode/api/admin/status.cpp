@@ -85,7 +85,7 @@ Term sent_back_of(const SupervisionState& state, const SupervisorState& sup) {
 
 Term servers_sent_back_of(const SupervisorState& sup, Instant now) {
   const auto last =
-      sup.local_process ? sup.local_process->fallback_starts().sent_back(now) : std::nullopt;
+      sup.local_process ? sup.local_process->takeovers().sent_back(now) : std::nullopt;
   if (!last) return atom("false");
   return Term::map({{atom("id"), last->id}, {atom("text"), binary(failure_summary(last->reason))}});
 }

@@ -26,7 +26,7 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 //                       restarting, quarantined,  how many children cannot start
 //                       failing_work, near_limits,  see placement/stats
 //                       sent_back => false | #{children, id, owner, text},  see fallbacks.h
-//                       servers_sent_back => false | #{id, text},  see fallback_starts.h
+//                       servers_sent_back => false | #{id, text},  see takeovers.h
 //                       missing_code => [module()], checks_code,  see api/health/missing_code.h
 //                       failures => [map()]}],    see supervision/supervisor/failing_children.h
 //     unavailable => binary(),     why no call is served, see placement/watches/availability.h

@@ -78,7 +78,7 @@ void define_warning(Node& node, const State& state) {
     for (const auto& [name, sup] : state->supervisors)
       for (const Term& pid : arguments[0].elements())
         if (sup->local_process != nullptr)
-          sup->local_process->instances().warn(pid, arguments[1], context.time().now);
+          sup->local_process->exits().warn(pid, arguments[1], context.time().now);
     done(atom("ok"));
   };
   node.define_function("supervisorring", "warn_children", 2, warn);

@@ -21,6 +21,7 @@
 #include "supervision/member/shared_state.h"
 #include "supervision/member/supervision.h"
 #include "supervision/port/port_supervision.h"
+#include "supervision/supervisor/local_sup.h"
 #include "supervisorring/exit_status.h"
 
 namespace supervisorring {
@@ -434,6 +435,11 @@ bool Composition::is_told_to_forget() const { return impl_->is_told_to_forget; }
 BrokenInvariant Composition::check_invariants() const {
   const SupervisionState& all = *impl_->supervision.state();
   if (const auto broken = all.stores.records.replica().outbox().check_invariants()) return broken;
+  for (const auto& [name, sup] : all.supervisors) {
+    if (sup->local_process == nullptr) continue;
+    if (const auto broken = sup->local_process->parts().table.check_invariants(*sup->local))
+      return broken;
+  }
   return all.views.core() != nullptr ? all.views.core()->check_invariants() : std::nullopt;
 }
 

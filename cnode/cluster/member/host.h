@@ -15,6 +15,9 @@
 
 namespace supervisorring {
 
+// A port program halts with this status if its BEAM is to start the next one at once.
+inline constexpr int kRestartsEmpty = 75;
+
 class Host {
  public:
   virtual ~Host() = default;

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "otp/node/process.h"
 #include "otp/term/answer.h"
 
 namespace supervisorring {
@@ -53,9 +54,16 @@ StoreAnswer answer_as_term(TermAnswer then) {
   };
 }
 
+StoreAnswer answer_in_caller(ProcessContext& context, StoreAnswer then) {
+  return [self = context.self(), then = std::move(then)](ProcessContext& in,
+                                                         const StoreResult& result) {
+    in.run_in(self, [then, result](ProcessContext& own) { then(own, result); });
+  };
+}
+
 bool is_refused_claim(const Term& reason) {
-  if (!reason.is_atom() && !reason.is_binary()) return reason.is_tagged("held_by", 2);
-  const auto error = store_error_named(reason.as_text().value_or(""));
+  if (!reason.is_atom()) return reason.is_tagged("held_by", 2);
+  const auto error = store_error_named(reason.atom_name());
   return error == StoreError::superseded || error == StoreError::no_quorum ||
          error == StoreError::store_unavailable || error == StoreError::not_replicated;
 }

@@ -83,9 +83,11 @@ using TermAnswer = std::function<void(ProcessContext&, const Term&)>;
 
 // Returns a function that passes the result to `then` as a term.
 StoreAnswer answer_as_term(TermAnswer then);
+// Returns a function that runs `then` in the calling process, wherever the store answers.
+StoreAnswer answer_in_caller(ProcessContext&, StoreAnswer then);
 
 // Tells whether a start has failed with that reason only because the store had no claim for this
-// member. A C++ child gives the reason as text.
+// member.
 bool is_refused_claim(const Term& reason);
 
 }  // namespace supervisorring

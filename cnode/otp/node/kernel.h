@@ -79,6 +79,7 @@ class Kernel {
   void enter(ProcessEntry& self, Callback&& callback) {
     Context context(*this, self);
     callback(static_cast<ProcessContext&>(context));
+    if (!context.exit_reason() && !self.ending) self.process->turn_ended(context);
     if (context.exit_reason() && !self.ending && !self.of_the_node)
       signals.end(self, *context.exit_reason());
   }

@@ -20,13 +20,17 @@ class PostBox {
   // ---- the owner ------------------------------------------------------------------------------
   void open(const Term& pid) { pid_ = pid, work_.clear(), is_signalled_ = false; }
   void close() { pid_ = Term(), work_.clear(), is_signalled_ = false; }
-  // True: `message` said that something is in the box, and that has been done.
-  bool handle(ProcessContext& context, const Term& message) {
+  // True: `message` said that something is in the box, and that has been done. Each piece of
+  // work is a turn of `owner`, if that is given.
+  bool handle(ProcessContext& context, const Term& message, Process* owner = nullptr) {
     if (!message.is_atom(kPost) && !message.is_tagged(kEvent, 2)) return false;
     std::deque<Work> work;
     work.swap(work_);
     is_signalled_ = false;
-    for (Work& each : work) each(context);
+    for (Work& each : work) {
+      each(context);
+      if (owner != nullptr) owner->turn_ended(context);
+    }
     return true;
   }
 

@@ -43,6 +43,8 @@ class Process {
   virtual void set_congested(Congested) {}
   // The code of a C++ child has results (worker_pool.h).
   virtual void worker_ready(ProcessContext&) {}
+  // After each message, answer and piece of work, unless that has ended the process.
+  virtual void turn_ended(ProcessContext&) {}
   // Last. The process may still send, but not spawn, link or monitor. Then links and monitors are
   // told.
   virtual void ended(ProcessContext&, const Term& reason) { (void)reason; }

@@ -3,7 +3,7 @@
 //
 // A C node *declines* a child if it has no class for it, or if the child keeps crashing there. It
 // stays the owner, so the members need not agree on anything. The child's holder keeps it, and a
-// child that nobody holds starts on a BEAM (supervision/supervisor/fallback_starts.h). The holder
+// child that nobody holds starts on a BEAM (supervision/supervisor/delegation.h). The holder
 // declares it like any other, so that the owner routes its requests.
 //
 // Invariants:

@@ -673,10 +673,10 @@ void ViewDriver::stop_if_superseded(ProcessContext& context) {
               "data aside and joins as an empty one");
 }
 
-// A BEAM knows this halt by its text, and starts the next port program at once.
 void ViewDriver::restart_empty(ProcessContext& context) {
   forget_kept_view();
-  context.halt(to_int(ExitStatus::data_dir),
+  const bool is_beam = settings_.host->kind() == MemberKind::beam;
+  context.halt(is_beam ? kRestartsEmpty : to_int(ExitStatus::data_dir),
                "the cluster has been recovered without this member: the next start sets its data "
                "aside");
 }

@@ -123,6 +123,13 @@ struct SupervisorState {
     return running;
   }
 
+  // It runs in the child manager's process.
+  void tell_manager(ProcessContext& from, std::function<void(ChildManager&, Instant)> what) {
+    manager_box.put(from, [this, what = std::move(what)](ProcessContext& own) {
+      what(*manager, own.time().now);
+    });
+  }
+
   bool runs() const { return phase == SupervisorPhase::running; }
   // A child on demand is in no list, unless the supervisor had it before it got that flag.
   bool is_unlisted(const Term& id) const { return flags.on_demand && !list->keeps(id); }

@@ -26,7 +26,7 @@ constexpr std::chrono::milliseconds kSameSignal{100};
 constexpr std::chrono::seconds kClusterTimeout{30};
 
 // Why a node cannot start.
-struct StartFailure {
+struct NodeStartFailure {
   ExitStatus status;
   std::string why;
 };
@@ -42,8 +42,10 @@ struct Settings {
 
 using Logger = std::function<void(LogLevel, const std::string&)>;
 
-std::variant<Settings, StartFailure> check(const CNodeOptions& options, const Logger& log) {
-  const auto usage = [](const std::string& why) { return StartFailure{ExitStatus::usage, why}; };
+std::variant<Settings, NodeStartFailure> check(const CNodeOptions& options, const Logger& log) {
+  const auto usage = [](const std::string& why) {
+    return NodeStartFailure{ExitStatus::usage, why};
+  };
   Settings settings;
   const auto name = parse_node_name(options.name);
   if (!name) return usage(name.error());
@@ -125,7 +127,7 @@ struct CNode::Impl {
     normalize_options(options);
   }
 
-  int refuse(const StartFailure& refusal) const {
+  int refuse(const NodeStartFailure& refusal) const {
     if (has_own_log) log(LogLevel::error, refusal.why);
     else
       std::cerr << (options.name.empty() ? "cnode" : options.name) << ": " << refusal.why << '\n';
@@ -301,7 +303,7 @@ void CNode::on_log(std::function<void(GenServer::Severity, const std::string&)> 
 
 int CNode::run() {
   const auto settings = check(impl_->options, impl_->log);
-  const auto* refusal = std::get_if<StartFailure>(&settings);
+  const auto* refusal = std::get_if<NodeStartFailure>(&settings);
   const int status = refusal ? impl_->refuse(*refusal) : impl_->run(std::get<Settings>(settings));
   impl_->answers.close();
   return status;

@@ -7,8 +7,8 @@
 #include "cluster/member/requests.h"
 #include "supervision/member/peer_process.h"
 #include "supervision/member/top_sup.h"
+#include "supervision/supervisor/beam_modules.h"
 #include "supervision/supervisor/child_host.h"
-#include "supervision/supervisor/fallback_starts.h"
 
 namespace supervisorring {
 

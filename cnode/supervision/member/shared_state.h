@@ -97,6 +97,7 @@ struct SupervisionState {
   ClusterMerge merge{views, stores.records, stores.checkpoints, peer_box};
   PolicyAgreement policy{settings, peers, peer_box, views, stores, supervisors};
   BypassedOwners bypassed{settings, supervisors};
+  std::optional<Instant> view_awaited_until;  // see ManagerProcess::Parts
   LinkWatch links{settings, peers, views, stores};
   ReadLease read_lease{settings, peers, views, stores, supervisors};
   Availability availability{ring, views, policy, connected, stores, links};

@@ -189,7 +189,8 @@ void SuperSup::check_leave(ProcessContext& context) {
   bool passing_on = false;
   for (const auto& [name, sup] : parts_.supervisors) {
     passing_on = passing_on || sup->router.open() > 0 ||
-                 (sup->local_process && sup->local_process->instances().passing_on() > 0);
+                 (sup->local_process &&
+                  sup->local_process->parts().table.has_any(InstanceTable::Phase::retired));
     if (!sup->manager || !sup->local || sup->manager->drained()) continue;
     left += std::max<std::size_t>(1, sup->local->active());
     hope = hope || may_be_taken(*sup, now);

@@ -42,13 +42,6 @@ std::optional<CallingChild> calling_child(ProcessContext& context, const Supervi
   return CallingChild{{sup->name, instance->first}, instance->second};
 }
 
-Store::Answer answer_in_caller(ProcessContext& context, StoreAnswer then) {
-  return [child = context.self(), then = std::move(then)](ProcessContext& in,
-                                                          const StoreResult& result) {
-    in.run_in(child, [then, result](ProcessContext& own) { then(own, result); });
-  };
-}
-
 void claim_epoch_for_caller(ProcessContext& context, SupervisionState& all, const Term& sup,
                             StoreAnswer then) {
   const auto child = calling_child(context, all.supervisors.find(sup));
@@ -171,10 +164,10 @@ std::unique_ptr<Process> Supervision::local_sup(std::shared_ptr<SupervisorState>
 std::unique_ptr<Process> Supervision::manager(std::shared_ptr<SupervisorState> sup) {
   SupervisionState& all = *state_;
   const ManagerProcess::Parts parts{
-      all.ring,         all.settings,        all.peers,     all.views,
-      all.resolver,     all.draining,        all.connected, all.faults,
-      all.stores.store, all.stores.children, all.dropped,   all.workers,
-      all.move_rate,    all.native,          all.merge,     all.bypassed};
+      all.ring,     all.settings,          all.peers,     all.views,        all.resolver,
+      all.draining, all.connected,         all.faults,    all.stores.store, all.stores.children,
+      all.dropped,  all.workers,           all.move_rate, all.native,       all.merge,
+      all.bypassed, all.view_awaited_until};
   return std::make_unique<ManagerProcess>(parts, std::move(sup));
 }
 

@@ -10,12 +10,12 @@ namespace supervisorring {
 
 Beam::Beam(Node& node, const PortAttach& attach)
     : elixir(attach.elixir), node_(node), generation_(attach.generation) {
+  resources.is_booting = attach.is_booting;
   for (const auto& [key, value] : attach.kept) kept_.insert_or_assign(key, value);
 }
 
-std::unique_ptr<ChildHost> Beam::children_of(LocalSup& local, const WorkerRegistry& workers,
-                                             std::shared_ptr<SupervisorState> sup) {
-  return std::make_unique<BeamChildren>(*this, local, workers, std::move(sup));
+std::unique_ptr<ChildHost> Beam::children_of(LocalSup& local, SupervisorState& sup) {
+  return std::make_unique<BeamChildren>(*this, local, sup);
 }
 
 std::unique_ptr<JoinGuard> Beam::join_guard(const JoinGuardParts& parts, const Term& from,

@@ -31,7 +31,6 @@
 
 namespace supervisorring {
 
-class BeamChildren;
 class WorkerProcesses;
 
 class Beam : public Host, public HostFactory {
@@ -63,8 +62,7 @@ class Beam : public Host, public HostFactory {
   // ---- as a Host ----------------------------------------------------------------------------
   MemberKind kind() const override { return MemberKind::beam; }
   VmResources vm_resources() const override { return resources; }
-  std::unique_ptr<ChildHost> children_of(LocalSup&, const WorkerRegistry&,
-                                         std::shared_ptr<SupervisorState>) override;
+  std::unique_ptr<ChildHost> children_of(LocalSup&, SupervisorState&) override;
   std::unique_ptr<JoinGuard> join_guard(const JoinGuardParts&, const Term& from,
                                         std::vector<Term> members) override;
   void owners_are(const Term& supervisor, const Term& members) override {
@@ -92,8 +90,6 @@ class Beam : public Host, public HostFactory {
   VmResources resources;               // as the BEAM has reported them last
   // Until when join guards wait for supervisors to start here. The first guard sets it.
   std::optional<Instant> supervisors_start_by;
-  // The children of each local supervisor that runs, by supervisor.
-  std::unordered_map<Term, BeamChildren*> children;
   // What a local supervisor takes over when it starts, by supervisor.
   std::unordered_map<Term, std::vector<PortChild>> takeover;
 

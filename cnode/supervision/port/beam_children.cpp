@@ -20,25 +20,12 @@ std::chrono::seconds wall_second(Instant at, const Time& time) {
 
 // ---- taking over ----------------------------------------------------------------------------
 
-BeamChildren::BeamChildren(Beam& beam, LocalSup& local, const WorkerRegistry& workers,
-                           std::shared_ptr<SupervisorState> sup)
-    : ChildHost(local), beam_(beam), workers_(workers), sup_(std::move(sup)) {
-  beam_.children.insert_or_assign(sup_->name, this);
-}
-
-BeamChildren::~BeamChildren() {
-  if (const auto it = beam_.children.find(sup_->name);
-      it != beam_.children.end() && it->second == this)
-    beam_.children.erase(it);
-}
-
 void BeamChildren::started(ProcessContext& context) {
   sup_->local->track_changes();
   sup_->local->tokens_above(beam_.next_token_base());
   take_over_history(context);
   take_over_children(context, context.time().now);
   beam_.takeover.erase(sup_->name);
-  local_.perform(context);
 }
 
 // Why a predecessor was ending this supervisor; `stopped`: it was not.
@@ -119,7 +106,6 @@ ChildHost::Begun BeamChildren::begun_before(const Term& tag, CallId call) {
 
 // The estate has the children that do not run. Keepers know those that do.
 void BeamChildren::changed(ProcessContext& context) {
-  if (!sup_->local) return;
   const auto changes = sup_->local->take_changes();
   for (const Term& id : changes.ids) {
     const auto view = sup_->local->find(id);
@@ -136,31 +122,35 @@ void BeamChildren::changed(ProcessContext& context) {
   if (const SupEndCause cause = sup_->local->end_cause(); cause != SupEndCause::stopped)
     beam_.keep(tuple(atom("ending"), sup_->name),
                atom(cause == SupEndCause::gave_up ? "gave_up" : "auto_shutdown"));
-  if (!changes.restarts) return;
-  const Time time = context.time();
-  std::vector<Term> seconds;
-  for (const auto& [at, restarts] : sup_->local->intensity().history())
-    seconds.push_back(tuple(integer(wall_second(at, time).count()), integer(restarts)));
-  beam_.keep(tuple(atom("history"), sup_->name), Term::list(std::move(seconds)));
+  if (changes.restarts) {
+    std::vector<Term> seconds;
+    for (const auto& [at, restarts] : sup_->local->intensity().history())
+      seconds.push_back(tuple(integer(wall_second(at, context.time()).count()), integer(restarts)));
+    beam_.keep(tuple(atom("history"), sup_->name), Term::list(std::move(seconds)));
+  }
+  for (const Term& each : std::exchange(done_, {}))
+    beam_.order(tuple(atom("child_done"), sup_->name, each));
 }
 
 // ---- starting -------------------------------------------------------------------------------
 
-bool BeamChildren::start(ProcessContext&, const SupStart& start, Role role) {
-  if (has_class_for(workers_, *start.spec)) return false;
+bool BeamChildren::start(const SupStart& start, Role role) {
+  if (has_class_for(local_.parts().workers, *start.spec)) return false;
   if (role == Role::candidate) {
     beam_.order(tuple(atom("start_candidate"), sup_->name, Term::unsigned_integer(start.token),
                       start.spec->id, atom("keeper"), to_wire(*start.spec)));
     return true;
   }
   beam_.order(tuple(atom("start_child"), sup_->name, Term::unsigned_integer(start.token),
-                    start.spec->id, to_wire(*start.spec), local_.tag_of(start.call),
+                    start.spec->id, to_wire(*start.spec), local_.parts().calls.tag_of(start.call),
                     Term::unsigned_integer(start.place)));
   return true;
 }
 
-void BeamChildren::instruct(const Term& id, const Term& ticket, const Term& verb) {
-  beam_.order(tuple(atom("handoff"), sup_->name, id, ticket, verb));
+void BeamChildren::instruct(const handoff::Ticket& ticket, const Term& verb) {
+  const Term as_term = tuple(Term::boolean(ticket.side == handoff::Side::source), ticket.id,
+                             integer(static_cast<std::int64_t>(ticket.number)));
+  beam_.order(tuple(atom("handoff"), sup_->name, ticket.id, as_term, verb));
 }
 
 void BeamChildren::discard(const Term& id, StartToken token, const Term& pid) {
@@ -184,37 +174,44 @@ bool BeamChildren::exit_child(ProcessContext& context, const SupExitChild& exit)
   return true;
 }
 
+void BeamChildren::handle_report(ProcessContext& context, const Term& input) {
+  const Term& subject = input[2];
+  const auto token = static_cast<StartToken>(subject.as_int64().value_or(0));
+  if (input[0].is_atom("child_started")) return beam_started(context, token, input[3]);
+  if (input[0].is_atom("proxy_started")) return proxy_started(context, token, input[3]);
+  if (input[0].is_atom("child_exited")) return beam_exited(context, subject, input[3]);
+
+  if (input[0].is_atom("handoff_done") && subject.is_tuple(3) && subject[2].is_int64()) {
+    const auto side = subject[0].is_atom("true") ? handoff::Side::source : handoff::Side::target;
+    local_.handoffs().gate_done(context, {side, subject[1], handoff::Number{subject[2].to_int64()}},
+                                input[3]);
+  }
+  // The supervisor's tree on the BEAM is being stopped, child by child.
+  if (input[0].is_atom("end_native") && !sup_->local->end_child(subject, context.time().now))
+    beam_.order(tuple(atom("end_proxy"), subject, atom("shutdown")));
+}
+
 void BeamChildren::beam_started(ProcessContext& context, StartToken token, const Term& result) {
-  const Instant now = context.time().now;
   const bool with_info = result.is_tagged("ok", 3);
-  const Term reason = result.is_tagged("error", 2) ? result[1] : result;
-  if ((result.is_tagged("ok", 2) || with_info) && result[1].is_pid()) {
-    if (!local_.instances().started(context, token, result[1]))
-      sup_->local->started(token, result[1], now,
-                           with_info ? std::optional<Term>(result[2]) : std::nullopt);
-    return local_.perform(context);
-  }
-  if (local_.instances().started(context, token, Error{to_text(reason, 200)})) {
-  } else if (result.is_atom("ignore")) {
-    sup_->local->started(token, atom("undefined"), now);
-  } else {
-    sup_->local->start_failed(token, reason, now);
-  }
-  local_.perform(context);
-  beam_.order(tuple(atom("child_done"), sup_->name, Term::unsigned_integer(token)));
+  if ((result.is_tagged("ok", 2) || with_info) && result[1].is_pid())
+    return local_.starts().succeed(context, token, result[1],
+                                   with_info ? std::optional<Term>(result[2]) : std::nullopt);
+
+  if (result.is_atom("ignore")) local_.starts().succeed(context, token, atom("undefined"));
+  else local_.starts().fail(context, token, result.is_tagged("error", 2) ? result[1] : result);
+  done_.push_back(Term::unsigned_integer(token));
 }
 
 void BeamChildren::beam_exited(ProcessContext& context, const Term& pid, const Term& reason) {
   local_.exited(context, pid, reason);
-  local_.perform(context);
-  beam_.order(tuple(atom("child_done"), sup_->name, pid));
+  done_.push_back(pid);
 }
 
 // ---- native children ------------------------------------------------------------------------
 
 // A name is free on the BEAM when its last proxy has ended there.
-void BeamChildren::start_native(ProcessContext& context, const SupStart& start, NativeStart native,
-                                Role role) {
+bool BeamChildren::start_proxy(ProcessContext& context, const SupStart& start,
+                               NativeStart& native) {
   const Term name = local_name(native.worker);
   Term proxy = name;
   if (beam_.workers != nullptr) {
@@ -222,17 +219,17 @@ void BeamChildren::start_native(ProcessContext& context, const SupStart& start, 
     native.port = beam_.workers->port_for(native.worker);
     proxy = tuple(name, native.port);
   }
-  awaiting_proxy_.emplace(start.token, std::move(native));
   const Term order =
-      role == Role::candidate
+      native.is_candidate
           ? tuple(atom("start_candidate"), sup_->name, Term::unsigned_integer(start.token),
                   start.spec->id, atom("proxy"), proxy)
           : tuple(atom("start_proxy"), sup_->name, Term::unsigned_integer(start.token),
-                  start.spec->id, proxy, local_.tag_of(start.call),
+                  start.spec->id, proxy, local_.parts().calls.tag_of(start.call),
                   Term::unsigned_integer(start.place));
   const auto last = name.is_atom() ? proxies_.find(name) : proxies_.end();
-  if (last == proxies_.end() || context.is_alive(last->second)) return beam_.order(order);
-  proxy_waits_.emplace(context.monitor(last->second), ProxyWait{name, order});
+  if (last == proxies_.end() || context.is_alive(last->second)) beam_.order(order);
+  else proxy_waits_.emplace(context.monitor(last->second), ProxyWait{name, order});
+  return true;
 }
 
 bool BeamChildren::handle_message(ProcessContext&, const Term& message) {
@@ -244,34 +241,24 @@ bool BeamChildren::handle_message(ProcessContext&, const Term& message) {
   return true;
 }
 
-// Ends a proxy that no process here is bound to: nobody else would.
-void BeamChildren::end_proxy(const Term& started) {
-  if (started.is_tagged("ok", 2)) beam_.order(tuple(atom("end_proxy"), started[1], atom("normal")));
-}
-
-// The supervisor's tree on the BEAM is being stopped, child by child.
-void BeamChildren::end_native(ProcessContext& context, const Term& pid) {
-  if (!sup_->local->end_child(pid, context.time().now))
-    beam_.order(tuple(atom("end_proxy"), pid, atom("shutdown")));
-  local_.perform(context);
-}
-
 void BeamChildren::proxy_started(ProcessContext& context, StartToken token, const Term& result) {
-  auto waiting = awaiting_proxy_.extract(token);
-  if (waiting.empty()) return end_proxy(result);
-  const bool ok = result.is_tagged("ok", 2) && result[1].is_pid();
-  if (!ok) {
+  auto* const entry = local_.parts().table.find(token, InstanceTable::Phase::awaiting_proxy);
+  if (!result.is_tagged("ok", 2) || !result[1].is_pid()) {
     const Term why = result.is_tagged("error", 2) ? result[1] : result;
     const bool taken = why.is_tagged("already_registered", 2);
-    local_.starts().start_answered(
-        context, token, NativeStartFailed{taken ? tuple(atom("already_started"), why[1]) : why});
-    return local_.perform(context);
+    if (entry != nullptr)
+      local_.starts().fail(context, token, taken ? tuple(atom("already_started"), why[1]) : why);
+    return;
   }
-  NativeStart native = std::move(waiting.mapped());
-  native.proxy = result[1];
-  if (native.worker.name.is_atom()) proxies_.insert_or_assign(native.worker.name, result[1]);
-  local_.starts().start_here(context, token, std::move(native));
-  if (!context.is_alive(result[1])) end_proxy(result);
+
+  const Term& proxy = result[1];
+  if (entry != nullptr) {
+    const Term name = entry->unstarted->worker.name;
+    if (name.is_atom()) proxies_.insert_or_assign(name, proxy);
+    local_.starts().begin_init(context, *entry, proxy);
+  }
+  // Nobody else would end a proxy that no process here is bound to.
+  if (!context.is_alive(proxy)) beam_.order(tuple(atom("end_proxy"), proxy, atom("normal")));
 }
 
 }  // namespace supervisorring

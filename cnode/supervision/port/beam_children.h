@@ -15,13 +15,13 @@ namespace supervisorring {
 
 class BeamChildren : public ChildHost {
  public:
-  BeamChildren(Beam&, LocalSup&, const WorkerRegistry&, std::shared_ptr<SupervisorState>);
-  ~BeamChildren() override;
+  BeamChildren(Beam& beam, LocalSup& local, SupervisorState& sup)
+      : beam_(beam), local_(local), sup_(&sup) {}
 
   void started(ProcessContext&) override;
-  bool start(ProcessContext&, const SupStart&, Role) override;
-  void start_native(ProcessContext&, const SupStart&, NativeStart, Role) override;
-  void instruct(const Term& id, const Term& ticket, const Term& verb) override;
+  bool start(const SupStart&, Role) override;
+  bool start_proxy(ProcessContext&, const SupStart&, NativeStart&) override;
+  void instruct(const handoff::Ticket&, const Term& verb) override;
   void discard(const Term& id, StartToken, const Term& pid) override;
   void end_start(StartToken) override;
   bool exit_child(ProcessContext&, const SupExitChild&) override;
@@ -29,22 +29,23 @@ class BeamChildren : public ChildHost {
   Begun begun_before(const Term& tag, CallId) override;
   void changed(ProcessContext&) override;
 
-  // Reports of the BEAM about children and proxies. Called in the local supervisor's process.
+  // Takes an input of the BEAM about a child, a proxy or a handoff, in the local supervisor's
+  // process.
+  void handle_report(ProcessContext&, const Term& input);
+
+ private:
   void beam_started(ProcessContext&, StartToken, const Term& result);
   void beam_exited(ProcessContext&, const Term& pid, const Term& reason);
   void proxy_started(ProcessContext&, StartToken, const Term& result);
-  void end_native(ProcessContext&, const Term& pid);
-
- private:
   void take_over_children(ProcessContext&, Instant now);
   void take_over_history(ProcessContext&);
   SupEndCause kept_end() const;
-  void end_proxy(const Term& started);
 
   Beam& beam_;
-  const WorkerRegistry& workers_;
-  const std::shared_ptr<SupervisorState> sup_;
-  std::unordered_map<StartToken, NativeStart> awaiting_proxy_;
+  LocalSup& local_;
+  SupervisorState* const sup_;
+  // The BEAM may forget these pids and tokens once it has the orders that have followed from them.
+  std::vector<Term> done_;
   std::unordered_map<Term, Term> proxies_;  // the last proxy of each registered name
   // The order for a new proxy. It waits until the last proxy of that name has ended.
   struct ProxyWait {

@@ -209,58 +209,18 @@ void PortSupervision::handle_gone(ProcessContext& context, const Term& input) {
 
 // ---- children -------------------------------------------------------------------------------
 
-SupervisorState* PortSupervision::running(const Term& name) const {
-  SupervisorState* sup = supervision_.state()->find(name);
-  return sup && sup->local_box.is_open() ? sup : nullptr;
-}
+void PortSupervision::handle_report(ProcessContext& context, const Term& input) {
+  SupervisorState* const sup = supervision_.state()->find(input[1]);
+  if (sup != nullptr && sup->local_box.is_open())
+    return sup->local_box.put(context, [sup, input](ProcessContext& own) {
+      static_cast<BeamChildren&>(sup->local_process->parts().host).handle_report(own, input);
+    });
 
-void PortSupervision::handle_child_started(ProcessContext& context, const Term& input) {
-  const auto token = input[2].as_int64();
-  SupervisorState* sup = running(input[1]);
-  if (!sup || !token) return;
-  sup->local_box.put(context, [this, sup, token = static_cast<StartToken>(*token),
-                               result = input[3]](ProcessContext& own) {
-    beam_.children.at(sup->name)->beam_started(own, token, result);
-  });
-}
-
-void PortSupervision::handle_child_exited(ProcessContext& context, const Term& input) {
-  SupervisorState* sup = running(input[1]);
-  if (!sup) return;
-  sup->local_box.put(context, [this, sup, pid = input[2], reason = input[3]](ProcessContext& own) {
-    beam_.children.at(sup->name)->beam_exited(own, pid, reason);
-  });
-}
-
-void PortSupervision::handle_proxy_started(ProcessContext& context, const Term& input) {
-  const auto token = input[2].as_int64();
-  SupervisorState* sup = running(input[1]);
-  if (!sup || !token) {
-    if (input[3].is_tagged("ok", 2))
-      beam_.order(tuple(atom("end_proxy"), input[3][1], atom("shutdown")));
-    return;
-  }
-  sup->local_box.put(context, [this, sup, token = static_cast<StartToken>(*token),
-                               result = input[3]](ProcessContext& own) {
-    beam_.children.at(sup->name)->proxy_started(own, token, result);
-  });
-}
-
-void PortSupervision::handle_handoff_done(ProcessContext& context, const Term& input) {
-  SupervisorState* sup = running(input[1]);
-  if (!sup) return;
-  sup->local_box.put(context, [sup, ticket = input[2], result = input[3]](ProcessContext& own) {
-    sup->local_process->instances().host_done(own, ticket, result);
-  });
-}
-
-void PortSupervision::handle_end_native(ProcessContext& context, const Term& input) {
-  SupervisorState* sup = running(input[1]);
-  if (!input[2].is_pid()) return;
-  if (!sup) return beam_.order(tuple(atom("end_proxy"), input[2], atom("shutdown")));
-  sup->local_box.put(context, [this, sup, pid = input[2]](ProcessContext& own) {
-    beam_.children.at(sup->name)->end_native(own, pid);
-  });
+  // A proxy does not outlive its supervisor.
+  if (input[0].is_atom("end_native"))
+    beam_.order(tuple(atom("end_proxy"), input[2], atom("shutdown")));
+  else if (input[0].is_atom("proxy_started") && input[3].is_tagged("ok", 2))
+    beam_.order(tuple(atom("end_proxy"), input[3][1], atom("shutdown")));
 }
 
 // ---- inputs ---------------------------------------------------------------------------------
@@ -274,15 +234,14 @@ void PortSupervision::handle_leave(ProcessContext& context, const Term& input) {
 void PortSupervision::handle_input(ProcessContext& context, const Term& input) {
   if (workers_ && workers_->handle_input(context, input)) return;
   if (input.is_tagged("request", 4)) return requests_.handle(context, input[1], input[2], input[3]);
-  if (input.is_tagged("child_started", 4)) return handle_child_started(context, input);
-  if (input.is_tagged("child_exited", 4)) return handle_child_exited(context, input);
-  if (input.is_tagged("proxy_started", 4)) return handle_proxy_started(context, input);
-  if (input.is_tagged("end_native", 3)) return handle_end_native(context, input);
+  if (input.is_tagged("child_started", 4) || input.is_tagged("child_exited", 4) ||
+      input.is_tagged("proxy_started", 4) || input.is_tagged("handoff_done", 4) ||
+      (input.is_tagged("end_native", 3) && input[2].is_pid()))
+    return handle_report(context, input);
   if (input.is_tagged("supervisor", 2)) return handle_supervisor(context, input[1]);
   if (input.is_tagged("supervisor_restarted", 4)) return handle_restarted(context, input);
   if (input.is_tagged("supervisor_gone", 3)) return handle_gone(context, input);
   if (input.is_tagged("leave", 3)) return handle_leave(context, input);
-  if (input.is_tagged("handoff_done", 4)) return handle_handoff_done(context, input);
   if (input.is_tagged("resources", 5)) {
     beam_.resources = {read_usage(input[1]), read_usage(input[2]), read_usage(input[3]),
                        input[4].is_atom("true")};

@@ -41,13 +41,8 @@ class PortSupervision {
   void define(ProcessContext&, PortSupervisor, bool taken_over);
   void handle_restarted(ProcessContext&, const Term& input);
   void handle_gone(ProcessContext&, const Term& input);
-  void handle_child_started(ProcessContext&, const Term& input);
-  void handle_child_exited(ProcessContext&, const Term& input);
-  void handle_proxy_started(ProcessContext&, const Term& input);
-  void handle_end_native(ProcessContext&, const Term& input);
-  void handle_handoff_done(ProcessContext&, const Term& input);
+  void handle_report(ProcessContext&, const Term& input);
   void handle_leave(ProcessContext&, const Term& input);
-  SupervisorState* running(const Term& name) const;  // with a local supervisor; else null
   void send_ring(const Membership&);
 
   Node& node_;

@@ -1,5 +1,3 @@
-// An owner that cannot start a server records another member as the holder, and calls
-// `activate_for` there.
 #include "supervision/servers/activator.h"
 
 #include <algorithm>
@@ -11,8 +9,6 @@
 #include "otp/term/answer.h"
 #include "otp/term/extent.h"
 #include "otp/term/failure_summary.h"
-#include "placement/stats/activation_failure.h"
-#include "supervision/supervisor/local_sup.h"
 #include "supervision/timers/dispatcher.h"
 
 namespace supervisorring {
@@ -27,23 +23,9 @@ constexpr Duration kLookForRoom = std::chrono::milliseconds(50);
 constexpr Duration kLastWords = std::chrono::seconds(5);
 // Only a suspended server takes longer to say whether it is idle.
 constexpr Duration kIdleAnswerTimeout = std::chrono::milliseconds(500);
-constexpr Duration kDelegationTimeout = std::chrono::seconds(60);
+constexpr Duration kReactivationTimeout = std::chrono::seconds(60);
 // The evicted instance has to be gone before the next one is activated.
 constexpr Duration kReactivationMargin = std::chrono::seconds(1);
-
-// The start of a C++ child gives its errors as text.
-bool is_no_fault_of_the_child(const Term& reason) {
-  const auto text = reason.is_atom() || reason.is_binary() ? reason.as_text() : std::nullopt;
-  return is_refused_claim(reason) || text == "killed" || text == "noproc" ||
-         reason.is_tagged("already_started", 2) || reason.is_tagged("no_program", 2) ||
-         (reason.is_tuple(2) && reason[0].is_tagged("no_program", 2));
-}
-
-// A class may also refuse an id on purpose, as its module would.
-bool is_fault_of_the_class(const Term& reason) {
-  return classify_activation_failure(reason) == ActivationFailure::exception ||
-         reason.is_tagged("bad_argument", 2) || reason.is_tagged("no_cpp_class", 3);
-}
 
 Term activation_answer(const SupReply& reply) {
   const Term& answer = reply.value;
@@ -51,7 +33,8 @@ Term activation_answer(const SupReply& reply) {
   // A start that fails with the reason `already_started` gives an answer of the same shape.
   if (!reason && read_start_answer(answer).kind == StartAnswer::Kind::ran_already)
     return ok_answer(answer[1][1]);
-  return reason && !is_no_fault_of_the_child(*reason) ? tuple(atom("failed"), *reason) : answer;
+  const bool is_final = reason && remedy_for(StartFailure(*reason).kind) != StartRemedy::retry;
+  return is_final ? tuple(atom("failed"), *reason) : answer;
 }
 
 // It tries again while the owner is unknown, not ready or full.
@@ -64,7 +47,7 @@ void reactivate(ProcessContext& context, const Term& supervisor, const std::opti
       own.send_after(kRoomPatience, own.self(), tuple(atom("$reactivate"), id));
   };
   if (!owner) return answered(context, {false, Term()});
-  context.call(tuple(supervisor, *owner), tuple(atom("activate"), id), {kDelegationTimeout},
+  context.call(tuple(supervisor, *owner), tuple(atom("activate"), id), {kReactivationTimeout},
                answered);
 }
 
@@ -113,35 +96,21 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
       !sup_.manager->holders().are_known() || deleting_.contains(id))
     return context.reply(from, error_answer(atom("not_ready")));
   const bool is_new = !view || view->state == Supervisor::ChildState::down;
-  if (is_new && room() == 0) return await_room(context, from, id);
-  if (view && is_new) local_.delete_entry(context, id);
-  // The class would give a new server a state that its module cannot use.
-  if (auto creators = local_.fallback_starts().creators();
-      !creators.empty() && is_new && !sup_.saved->has_state(id) &&
-      delegate(context, from, id, std::move(creators), Term()))
-    return;
-
-  start_server(context, id, [this, from, id](ProcessContext& own, const Term& answer) {
-    if (answer.is_tagged("failed", 2)) return delegate_or_fail(own, from, id, answer);
-    if (answer.is_tagged("ok", 2)) cannot_load_.erase(id);
-    answer_caller(own, from, id, answer);
-  });
-}
-
-void Activator::delegate_or_fail(ProcessContext& context, const Term& from, const Term& id,
-                                 const Term& answer) {
-  const Term& failure = answer[1];
-  const ProcessWork decide = [=, this](ProcessContext& own) {
-    local_.fallback_starts().note_refusal(id, failure, own.time().now);
-    if (delegate(own, from, id, delegates_after(id, failure), failure)) return;
-    cannot_load_.erase(id);
+  const Answer reply = [this, from, id](ProcessContext& own, const Term& answer) {
     answer_caller(own, from, id, answer);
   };
+  if (const auto reason = delegation_.known_failure(id, context.time().now))
+    return reply(context, tuple(atom("failed"), *reason));
+  if (is_new && room() == 0) return await_room(context, from, id);
+  if (view && is_new) parts_.calls.tell(context, "delete_child", id);
+  if (is_new && delegation_.create(context, id, reply)) return;
 
-  // A class may fail before its first load, which would have asked.
-  if (failure.is_tagged("cpp_exception", 2) || failure.is_tagged("bad_argument", 2))
-    local_.fallback_starts().find_beams(context, decide);
-  else decide(context);
+  start_server(context, id, [this, id, reply](ProcessContext& own, const Term& answer) {
+    if (answer.is_tagged("failed", 2))
+      return delegation_.activate(own, id, StartFailure(answer[1]), reply);
+    if (answer.is_tagged("ok", 2)) delegation_.forget(id);
+    reply(own, answer);
+  });
 }
 
 void Activator::answer_caller(ProcessContext& context, const Term& from, const Term& id,
@@ -173,14 +142,7 @@ void Activator::note_failed_activation(ProcessContext& context, const Term& id,
     if (read && !read.value().is_nil() && !(instance && instance->pid.is_pid()))
       sup_.servers->failures().cannot_activate(id, summary, own.time().now, whole);
   };
-  read_record(context, id, judge);
-}
-
-void Activator::read_record(ProcessContext& context, const Term& id, const StoreAnswer& then) {
-  parts_.store.read(context, {sup_.name, id},
-                    [then, self = context.self()](ProcessContext& in, const StoreResult& read) {
-                      in.run_in(self, [=](ProcessContext& own) { then(own, read); });
-                    });
+  parts_.store.read(context, parts_.key_of(id), answer_in_caller(context, judge));
 }
 
 // Activations share the start that is under way. In the supervisor's queue, each would start the
@@ -192,88 +154,38 @@ void Activator::start_server(ProcessContext& context, const Term& id, Answer the
     return;
   }
 
-  request_start(context, id,
-                [this, id, first = std::move(then)](ProcessContext& own, const Term& answer) {
-                  auto behind = behind_start_.extract(id);
-                  first(own, answer);
-                  // The server's own failure counts only for the caller whose attempt it was.
-                  for (Answer& next : behind.mapped()) {
-                    if (answer.is_tagged("failed", 2)) request_start(own, id, std::move(next));
-                    else next(own, answer);
-                  }
-                });
+  const auto ended = [this, id, first = std::move(then)](ProcessContext& own, const Term& answer) {
+    auto behind = behind_start_.extract(id);
+    first(own, answer);
+    // A failure of the server's code counts only for the caller whose attempt it was.
+    const bool is_own = answer.is_tagged("failed", 2) && !StartFailure(answer[1]).is_of_state();
+    for (Answer& next : behind.mapped()) {
+      if (is_own) request_start(own, id, std::move(next));
+      else next(own, answer);
+    }
+  };
+  request_start(context, id, ended);
 }
 
 void Activator::request_start(ProcessContext& context, const Term& id, Answer then) {
-  local_.requests().start_server(
-      context, sup_.flags.on_demand->spec_for(id),
-      [this, then = std::move(then)](ProcessContext& own, const SupReply& reply) {
-        if (reply.value.is_tagged("ok", 2)) {
-          sup_.servers->activated();
-          turns_.note_activation();
-          passivate_waiting(own);
-        }
-        then(own, activation_answer(reply));
-      });
-}
-
-std::vector<Term> Activator::delegates_after(const Term& id, const Term& failure) const {
-  // Another member may have newer code, or the code at all.
-  const auto owners = parts_.resolver.ring_of(sup_);
-  if (failure.is_tagged("bad_state", 2) || !sup_.missing_code.is_nil())
-    return {owners->members().begin(), owners->members().end()};
-
-  // One BEAM is enough, since the fault may as well be in the id.
-  const std::vector<Term> beams = local_.fallback_starts().beams();
-  if (beams.empty() || !is_fault_of_the_class(failure)) return {};
-  return {beams[id.hash() % beams.size()]};
-}
-
-// Each attempt of a caller tries one member, and this returns false when all have failed.
-bool Activator::delegate(ProcessContext& context, const Term& from, const Term& id,
-                         std::vector<Term> members, const Term& failure) {
-  if (members.empty()) return false;
-  const NodeSet& tried = cannot_load_[id];
-  std::erase_if(members, [&](const Term& node) {
-    return node == context.node_name() || tried.contains(node);
-  });
-  if (members.empty() || !sup_.manager) return false;
-  const Term node = std::ranges::count(members, last_delegate_) > 0 ? last_delegate_ : members[0];
-  const auto view = sup_.manager->declarations().delegate(id, node);
-  if (!view) {
-    context.reply(from, error_answer(atom("not_ready")));
-    return true;
-  }
-  const auto answered = [=, this](ProcessContext& own, const CallResult& result) {
-    const Term answer = result.ok ? result.value : error_answer(result.value);
-    const bool has_failed = answer.is_tagged("failed", 2);
-    // Without an answer, only the declarations of a new view tell whether it holds the server.
-    if (!result.ok) parts_.views.renew(own);
-    if (answer.is_atom("declined") && sup_.manager)
-      sup_.manager->declarations().delegation_declined(id, node, *view);
-    if (has_failed) cannot_load_[id].insert(node);
-    if (answer.is_tagged("ok", 2)) {
-      last_delegate_ = node;
-      cannot_load_.erase(id);
-      // A state of a newer version is no fault.
-      if (!failure.is_tagged("bad_state", 2) && !local_.fallback_starts().beams().empty())
-        local_.fallback_starts().note_served_by_beam(id, failure, own.time().now);
+  if (const auto refusal = parts_.minority_refusal()) return then(context, *refusal);
+  const auto answered = [this, then = std::move(then)](ProcessContext& own, const SupReply& reply) {
+    if (reply.value.is_tagged("ok", 2)) {
+      sup_.servers->activated();
+      turns_.note_activation();
+      passivate_waiting(own);
     }
-    answer_caller(own, from, id, has_failed ? error_answer(atom("not_ready")) : answer);
+    then(own, activation_answer(reply));
   };
-  context.call(tuple(sup_.name, node),
-               tuple(atom("activate_for"), id, context.node_name(), to_term(*view)),
-               {kDelegationTimeout}, answered);
-  return true;
+  sup_.local->start_child(parts_.calls.open(asked_by::Activator{answered}),
+                          sup_.flags.on_demand->spec_for(id), context.time().now);
 }
 
 void Activator::activate_for(ProcessContext& context, const Term& from, const Term& request) {
-  const auto& on_demand = sup_.flags.on_demand;
-  if (!on_demand || !sup_.manager) return context.reply(from, atom("declined"));
+  if (!sup_.flags.on_demand) return context.reply(from, atom("declined"));
   const bool is_full = room() == 0;
   if (is_full) free_places(context, 1);
-  if (is_full || !sup_.manager->declarations().accept_delegation(
-                     request[1], request[2], ViewNumber{request[3].as_int64().value_or(0)}))
+  if (is_full || !delegation_.accept(request[1], request))
     return context.reply(from, atom("declined"));
   start_server(context, request[1],
                [from](ProcessContext& own, const Term& answer) { own.reply(from, answer); });
@@ -361,7 +273,7 @@ void Activator::evict(ProcessContext& context, std::size_t count) {
 }
 
 void Activator::begin_passivation(ProcessContext& context, const PassivationTurns::Server& server) {
-  local_.to_manager(context, [server](ChildManager& manager, Instant) {
+  sup_.tell_manager(context, [server](ChildManager& manager, Instant) {
     manager.endings().passivate(server.id, server.pid);
   });
 }
@@ -400,6 +312,7 @@ void Activator::server_exited(const Term& id, const Term& reason) {
 }
 
 bool Activator::handle_message(ProcessContext& context, const Term& message) {
+  if (!sup_.flags.on_demand) return false;
   if (message.is_atom("$look_for_room")) {
     room_timer_is_set_ = false;
     make_room(context);
@@ -435,8 +348,9 @@ bool Activator::handle_message(ProcessContext& context, const Term& message) {
 void Activator::passivate(ProcessContext& context, const Term& id, const Term& pid) {
   const auto patience =
       std::chrono::duration_cast<std::chrono::milliseconds>(parts_.settings.migrate_timeout());
-  if (parts_.settings.host->kind() == MemberKind::native) context.cast(pid, atom("$passivate"));
-  else host_.instruct(id, atom("none"), tuple(atom("passivate"), pid, integer(patience.count())));
+  if (parts_.is_beside_beam())
+    parts_.host.instruct({.id = id}, tuple(atom("passivate"), pid, integer(patience.count())));
+  else context.cast(pid, atom("$passivate"));
   context.send_after(patience + kLastWords, context.self(),
                      tuple(atom("$passivation_is_late"), pid));
 }
@@ -445,14 +359,14 @@ void Activator::forget_passivated(ProcessContext& context, const Term& id) {
   // An import may have replaced the record that is to be erased. PostgreSQL checks that itself.
   const bool erases = erased_.erase(id) > 0 &&
                       (sup_.saved->arbitrates() || sup_.saved->standing(id) != Standing::stale);
-  local_.delete_entry(context, id);
+  parts_.calls.tell(context, "delete_child", id);
   // If this fails, what stays is the initial state.
   if (erases) {
     parts_.dispatcher.forget({sup_.name, id});
     sup_.servers->forget(id);
     parts_.store.remove_ended(context, {sup_.name, id});
   }
-  local_.forget_holding(id);
+  parts_.end_holding(id);
   make_room(context);
   turns_.withdraw(id);
   passivate_waiting(context);
@@ -471,7 +385,8 @@ void Activator::delete_server(ProcessContext& context, const Term& id,
     delete_child(own);
   };
   deleting_.insert(id);
-  read_record(context, id, decide);
+  delegation_.forget(id);
+  parts_.store.read(context, parts_.key_of(id), answer_in_caller(context, decide));
 }
 
 }  // namespace supervisorring

@@ -8,38 +8,20 @@
 #include <unordered_map>
 #include <unordered_set>
 
-#include "cluster/gossip/ring_view.h"
-#include "cluster/member/settings.h"
 #include "otp/util/ordered_table.h"
-#include "placement/membership/view_driver.h"
-#include "placement/owners/owner_resolver.h"
-#include "placement/owners/supervisors.h"
-#include "storage/interface/store.h"
 #include "supervision/servers/evictions.h"
 #include "supervision/servers/passivation_turns.h"
 #include "supervision/servers/process_budget.h"
-#include "supervision/supervisor/child_host.h"
+#include "supervision/supervisor/delegation.h"
 
 namespace supervisorring {
 
-class Dispatcher;
-class LocalSup;
-
 class Activator {
  public:
-  struct Parts {
-    const RingView& ring;
-    const MemberSettings& settings;
-    ViewDriver& views;
-    OwnerResolver& resolver;
-    Store& store;
-    Dispatcher& dispatcher;
-    const ProcessBudget& process_budget;
-  };
-  using Answer = std::function<void(ProcessContext&, const Term& result)>;
+  using Answer = TermAnswer;
 
-  Activator(const Parts& parts, LocalSup& local, ChildHost& host, SupervisorState& sup)
-      : parts_(parts), local_(local), host_(host), sup_(sup) {}
+  Activator(const SupParts& parts, Delegation& delegation)
+      : parts_(parts), delegation_(delegation) {}
 
   // Replies with {ok, Pid}, with {failed, Reason}, or with anything else if the caller should try
   // again.
@@ -47,12 +29,12 @@ class Activator {
   // Serves {activate_for, Id, Owner, View}, which an owner sends if it cannot start the server.
   // The reply is that of activate(), or `declined`.
   void activate_for(ProcessContext&, const Term& from, const Term& request);
-  // Returns false if the message is not about servers. REQUIRES: the supervisor is on demand.
+  // Returns false if the message is not about servers.
   bool handle_message(ProcessContext&, const Term& message);
 
   // Asks the instance to terminate, and kills it if it is idle and does not.
   void passivate(ProcessContext&, const Term& id, const Term& pid);
-  // REQUIRES: the supervisor's table has not been told of the exit yet.
+  // It is called before the supervisor's table is told of the exit.
   void server_exited(const Term& id, const Term& reason);
   // Removes a terminated server from the table. Its saved state stays, unless it has deleted
   // itself.
@@ -76,13 +58,6 @@ class Activator {
   void request_start(ProcessContext&, const Term& id, Answer then);
   void answer_caller(ProcessContext&, const Term& from, const Term& id, const Term& answer);
   void note_failed_activation(ProcessContext&, const Term& id, const Term& reason);
-  // As Store::read(), but it answers in this process.
-  void read_record(ProcessContext&, const Term& id, const StoreAnswer& then);
-  void delegate_or_fail(ProcessContext&, const Term& from, const Term& id, const Term& answer);
-  // `failure` is the reason of the start here, or [] if there was none.
-  std::vector<Term> delegates_after(const Term& id, const Term& failure) const;
-  bool delegate(ProcessContext&, const Term& from, const Term& id, std::vector<Term> members,
-                const Term& failure);
   // These return how many more servers may start.
   std::uint64_t room_under_max_active() const;
   std::uint64_t room() const;
@@ -94,10 +69,9 @@ class Activator {
   void passivate_waiting(ProcessContext&);
   void check_late_passivation(ProcessContext&, const Term& pid);
 
-  const Parts parts_;
-  LocalSup& local_;
-  ChildHost& host_;
-  SupervisorState& sup_;
+  const SupParts& parts_;
+  SupervisorState& sup_ = parts_.sup;
+  Delegation& delegation_;
   // All callers of one id need only one place, so they must not each evict a server.
   OrderedTable<Term, Activation> awaiting_room_;
   // For each start under way, the activations that have come since.
@@ -107,8 +81,6 @@ class Activator {
   PassivationTurns turns_;
   bool turn_timer_is_set_ = false;
   std::unordered_set<Term> erased_;  // servers that have deleted themselves, and have just ended
-  std::unordered_map<Term, NodeSet> cannot_load_;  // the members that have been tried, by id
-  Term last_delegate_;
   bool is_reading_failed_id_ = false;
   std::unordered_multiset<Term> deleting_;  // servers whose records delete_server() is reading
 };

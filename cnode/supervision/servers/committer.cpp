@@ -92,7 +92,9 @@ void Committer::submit(ProcessContext& context, Source source, const ChildKey& c
     const auto as_holder = [this, child, part, change, then](ProcessContext& in) {
       store_.commit(in, child, Role::holder, part, change, then);
     };
-    if (sup->local_process->instances().run_when_adopted(child.id, as_holder)) return;
+    const auto* const entry = sup->local_process->parts().table.candidate(child.id);
+    if (entry != nullptr && entry->phase() == InstanceTable::Phase::adopting)
+      return entry->candidacy()->when_adopted.push_back(as_holder);
   }
   store_.commit(context, child, role, part, std::move(change), std::move(then));
 }

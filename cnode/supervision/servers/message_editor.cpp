@@ -6,7 +6,7 @@
 
 #include "cluster/member/requests.h"
 #include "otp/term/answer.h"
-#include "supervision/supervisor/local_sup.h"
+#include "otp/util/check.h"
 #include "supervision/timers/dispatcher.h"
 #include "supervisorring/external_format.h"
 #include "worker/server/message_table.h"
@@ -46,13 +46,6 @@ std::pair<Term, store::SideRowEdits> edited_rows(ProcessContext& context,
 
 Term edit_failure(const StoreResult& result) {
   return tuple(atom(result.is_temporary() ? "error" : "failed"), result.reason());
-}
-
-Store::Answer in_this_process(ProcessContext& context, Store::Answer then) {
-  return [self = context.self(), then = std::move(then)](ProcessContext& in,
-                                                         const StoreResult& result) {
-    in.run_in(self, [then, result](ProcessContext& own) { then(own, result); });
-  };
 }
 
 }  // namespace
@@ -114,7 +107,7 @@ void MessageEditor::ask(ProcessContext& context, const EditPtr& edit, const Term
 // Terminating the server also ends its backoff.
 void MessageEditor::replace_instance(ProcessContext& context, const EditPtr& edit) {
   edit->phase = Edit::Phase::awaiting_start;
-  const auto activate = [this, edit](ProcessContext& in, const Term&) {
+  const auto activate = [this, edit](ProcessContext& in, const CallResult&) {
     if (edit->phase != Edit::Phase::awaiting_start) return;
     in.call(tuple(sup_.name, in.node_name()), tuple(atom("activate"), edit->id), {kChangeTimeout},
             [this, edit](ProcessContext& own, const CallResult& result) {
@@ -125,8 +118,8 @@ void MessageEditor::replace_instance(ProcessContext& context, const EditPtr& edi
   const auto view = sup_.local->find(edit->id);
   if (!view) return activate(context, {});
   const Term pid = view->pid;
-  local_.requests().request(context, context.make_ref(), tuple(atom("terminate_child"), edit->id),
-                            activate);
+  context.call(tuple(sup_.name, context.node_name()), tuple(atom("terminate_child"), edit->id),
+               {kLongestEdit}, activate);
   if (!pid.is_pid()) return;
   context.log(LogLevel::warning,
               "server " + to_text(edit->id, 200) + " of " + to_text(sup_.name) +
@@ -141,6 +134,7 @@ bool MessageEditor::awaits_start(const Term& id) const {
 
 void MessageEditor::write(ProcessContext& context, const Term& id,
                           std::function<bool()> is_starting, ProcessWork then) {
+  detail::require(awaits_start(id), "an edit is written in place of a start");
   const EditPtr edit = edits_.at(id);
   edit->phase = Edit::Phase::writing;
   const ChildKey child{sup_.name, id};
@@ -158,7 +152,7 @@ void MessageEditor::write(ProcessContext& context, const Term& id,
       if (read.value().is_nil() || !reply.is_atom("done")) return conclude(own, reply);
       const Commit commit = commit_of(read.value()[0].bytes(), edits);
       const auto written =
-          in_this_process(own, [conclude](ProcessContext& in, const StoreResult& result) {
+          answer_in_caller(own, [conclude](ProcessContext& in, const StoreResult& result) {
             conclude(in, result ? atom("done") : edit_failure(result));
           });
       store_.commit(own, child, Role::holder, Term(), commit,
@@ -166,7 +160,7 @@ void MessageEditor::write(ProcessContext& context, const Term& id,
     } catch (const BadTerm& error) { conclude(own, tuple(atom("failed"), binary(error.what()))); }
   };
   store_.begin(child, Role::holder);
-  store_.restore(context, child, Role::holder, Term(), in_this_process(context, restored));
+  store_.restore(context, child, Role::holder, Term(), answer_in_caller(context, restored));
 }
 
 void MessageEditor::finish(ProcessContext& context, const EditPtr& edit, const Term& reply) {

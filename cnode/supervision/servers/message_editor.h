@@ -16,12 +16,11 @@
 namespace supervisorring {
 
 class Dispatcher;
-class LocalSup;
 
 class MessageEditor {
  public:
-  MessageEditor(LocalSup& local, SupervisorState& sup, Store& store, Dispatcher& dispatcher)
-      : local_(local), sup_(sup), store_(store), dispatcher_(dispatcher) {}
+  MessageEditor(SupervisorState& sup, Store& store, Dispatcher& dispatcher)
+      : sup_(sup), store_(store), dispatcher_(dispatcher) {}
 
   // `change` is a TableChange without a job. The reply is the table's, {failed, Reason}, or
   // {error, Reason} if it is worth trying again.
@@ -30,7 +29,7 @@ class MessageEditor {
   bool handle_message(ProcessContext&, const Term& message);
 
   bool awaits_start(const Term& id) const;
-  // Writes the change while `is_starting` holds, and then calls `then`. REQUIRES: awaits_start().
+  // Writes the change while `is_starting` holds, and then calls `then`. It follows awaits_start().
   void write(ProcessContext&, const Term& id, std::function<bool()> is_starting, ProcessWork then);
 
  private:
@@ -48,7 +47,6 @@ class MessageEditor {
   void replace_instance(ProcessContext&, const EditPtr&);
   void finish(ProcessContext&, const EditPtr&, const Term& reply);
 
-  LocalSup& local_;
   SupervisorState& sup_;
   Store& store_;
   Dispatcher& dispatcher_;

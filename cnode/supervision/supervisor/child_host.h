@@ -8,6 +8,7 @@
 #include <optional>
 #include <vector>
 #include "otp/supervisor/supervisor.h"
+#include "placement/handoff/protocol.h"
 #include "storage/interface/store.h"
 #include "supervisorring/worker.h"
 #include "worker/child/native_process.h"
@@ -32,20 +33,18 @@ inline bool is_native_instance(const WorkerRegistry& workers, const NativeRuntim
 // The children of one local supervisor.
 class ChildHost {
  public:
-  explicit ChildHost(LocalSup& local) : local_(local) {}
   virtual ~ChildHost() = default;
 
   // The local supervisor has started with an empty table: take over what a predecessor left.
   virtual void started(ProcessContext&) {}
-  // True: the child is no C++ object, and is started elsewhere. Answered by Supervisor::started()
-  // or start_failed().
-  virtual bool start(ProcessContext&, const SupStart&, Role) { return false; }
+  // These return true if the BEAM starts the child, or a proxy for a C++ one. LocalStarts gets the
+  // result.
+  virtual bool start(const SupStart&, Role) { return false; }
+  virtual bool start_proxy(ProcessContext&, const SupStart&, NativeStart&) { return false; }
   // A child that was not wanted any more is still being started: it has its shutdown time.
   virtual void end_start(StartToken) {}
-  // The child is a C++ object: calls LocalStarts::start_here(), at once or when its name is free.
-  virtual void start_native(ProcessContext&, const SupStart&, NativeStart, Role);
   // Has the BEAM execute a verb of a handoff (docs/internals/protocol.md).
-  virtual void instruct(const Term& /*id*/, const Term& /*ticket*/, const Term& /*verb*/) {}
+  virtual void instruct(const handoff::Ticket&, const Term& /*verb*/) {}
   // Kills a candidate that runs elsewhere. `pid` is [] while it starts.
   virtual void discard(const Term& /*id*/, StartToken, const Term& /*pid*/) {}
   // True: it runs elsewhere, and has been told. Answered by Supervisor::exited().
@@ -61,17 +60,13 @@ class ChildHost {
   virtual Begun begun_before(const Term& /*tag*/, CallId /*call*/) { return {}; }
   // After each turn: what has changed in the supervisor's table.
   virtual void changed(ProcessContext&) {}
-
- protected:
-  LocalSup& local_;
 };
 
 class HostFactory {
  public:
   virtual ~HostFactory() = default;
 
-  virtual std::unique_ptr<ChildHost> children_of(LocalSup&, const WorkerRegistry&,
-                                                 std::shared_ptr<SupervisorState>);
+  virtual std::unique_ptr<ChildHost> children_of(LocalSup&, SupervisorState&);
   virtual std::unique_ptr<JoinGuard> join_guard(const JoinGuardParts&, const Term& from,
                                                 std::vector<Term> members);
 };

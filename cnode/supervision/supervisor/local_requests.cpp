@@ -1,13 +1,9 @@
 #include "supervision/supervisor/local_requests.h"
 
-#include "cluster/gossip/partition.h"
 #include "cluster/member/shared_terms.h"
 #include "otp/supervisor/start_attempt.h"
-#include "supervision/servers/activator.h"
-#include "supervision/servers/message_editor.h"
 #include "supervision/supervisor/change_request.h"
 #include "supervision/supervisor/failing_children.h"
-#include "supervision/supervisor/local_sup.h"
 #include "supervision/supervisor/slow_starts.h"
 #include "supervision/timers/dispatcher.h"
 
@@ -22,28 +18,10 @@ Term which_child_of(const Term& children, const Term& id) {
   return error_answer(atom("not_found"));
 }
 
-Term minority_refusal(const RingView& ring) {
-  return error_answer(minority_term(ring.nodes(), ring.up()));
-}
-
 }  // namespace
-
-void LocalRequests::request(ProcessContext& context, const Term& tag, const Term& request,
-                            Answer then, const SharedSpec& parsed) {
-  Call call{SupRequest::parse(request), asked_by::Code{std::move(then), tag}};
-  call.request.spec = parsed;
-  accept(context, std::move(call));
-}
 
 void LocalRequests::handle_call(ProcessContext& context, const Term& from, const Term& request) {
   accept(context, {SupRequest::parse(request), asked_by::Process{from}});
-}
-
-void LocalRequests::start_server(ProcessContext& context, const SharedSpec& spec, Started then) {
-  const CallId id = local_.calls().open(asked_by::Activator{std::move(then)});
-  if (is_in_minority()) return local_.close_call(context, {id, minority_refusal(parts_.ring)});
-  sup_.local->start_child(id, spec, context.time().now);
-  local_.perform(context);
 }
 
 void LocalRequests::accept(ProcessContext& context, Call call) {
@@ -56,7 +34,7 @@ void LocalRequests::accept(ProcessContext& context, Call call) {
   ask_members_to_decode(context, parts_.ring.up(), call.request.term(),
                         [=, this](ProcessContext& in, const std::optional<Term>& refusal) {
                           if (refusal)
-                            local_.answer(in, call.caller, {.value = tuple(failure, *refusal)});
+                            calls_.answer(in, call.caller, {.value = tuple(failure, *refusal)});
                           else route(in, call, need);
                         });
 }
@@ -67,15 +45,15 @@ void LocalRequests::route(ProcessContext& context, const Call& call, Need need) 
     if (route.kind == Route::Kind::here) {
       if (releases_faults(call.request)) release_first(own, call);
       else if (!delegate(own, call)) dispatch(own, call);
-      return local_.perform(own);
+      return;
     }
     if (route.kind == Route::Kind::wait)
-      return local_.answer(own, call.caller, {.value = error_answer(atom("child_server_timeout"))});
+      return calls_.answer(own, call.caller, {.value = error_answer(atom("child_server_timeout"))});
     const bool may_retry = has_next_owner(parts_.peers, parts_.views.view(), route.node);
     sup_.router.forward(
         own, parts_.ring, parts_.views, sup_.name, route.node, call.request.routed,
         [this, caller = call.caller, may_retry](ProcessContext& last, const CallResult& result) {
-          local_.answer(last, caller, {.value = answer_of_member(result, may_retry)});
+          calls_.answer(last, caller, {.value = answer_of_member(result, may_retry)});
         });
   };
   sup_.router.route(context, call.request.routed, call.request.id, need, routed);
@@ -87,12 +65,12 @@ void LocalRequests::dispatch(ProcessContext& context, Call call) {
   // Only processes send the requests that OTP's supervisor does not have.
   if (const auto* const process = std::get_if<asked_by::Process>(&call.caller)) {
     const Term& from = process->from;
-    if (request.is(Kind::activate)) return local_.activator().activate(context, from, request.id);
+    if (request.is(Kind::activate)) return activator_.activate(context, from, request.id);
     if (request.is(Kind::activate_for))
-      return local_.activator().activate_for(context, from, request.term());
+      return activator_.activate_for(context, from, request.term());
     if (request.is(Kind::fall_back)) return start_for_owner(context, call);
     if (request.is(Kind::edit_messages))
-      return local_.editor().edit(context, from, request.id, request.argument()[1]);
+      return editor_.edit(context, from, request.id, request.argument()[1]);
     if (request.is(Kind::server_load))
       return context.reply(from, sup_.servers->load_of(request.id, context.time().now));
     if (request.is(Kind::add_child, Kind::add_child_here) && from.is_tuple(2))
@@ -115,22 +93,21 @@ void LocalRequests::carry_out(ProcessContext& context, Call call) {
     terminate_here(context, request.id);
 
   const auto tag = request_tag(call.caller);
-  const CallId id = local_.calls().open(std::move(call.caller));
+  const CallId id = calls_.open(std::move(call.caller));
   // The BEAM repeats its open requests to a new port program, which must not start a child twice.
-  const auto begun = tag ? local_.host().begun_before(*tag, id) : ChildHost::Begun{};
+  const auto begun = tag ? parts_.host.begun_before(*tag, id) : ChildHost::Begun{};
   if (begun.under_way) return;
   if (const auto known = begun.answer ? begun.answer : answered_at_once(request))
-    return local_.close_call(context, {id, *known});
+    return calls_.close(context, {id, *known});
   note_end_requested(context, request);
   sup_.local->call(id, request.term(), context.time().now, request.spec);
-  local_.perform(context);
 }
 
 void LocalRequests::start_new_child(ProcessContext& context, const Term& from,
                                     const SupRequest& request) {
   // A BEAM waits for its own supervisor, and stores the spec however late that answers.
-  const bool is_patient = parts_.settings.host->kind() == MemberKind::beam && from[0].is_pid() &&
-                          from[0].node() == context.node_name();
+  const bool is_patient =
+      parts_.is_beside_beam() && from[0].is_pid() && from[0].node() == context.node_name();
   if (!is_patient) watch_for_slow_start(context, sup_, request.argument());
   if (!is_repeat(request.argument())) return carry_out(context, {request, asked_by::Process{from}});
 
@@ -143,27 +120,24 @@ void LocalRequests::start_new_child(ProcessContext& context, const Term& from,
 
 void LocalRequests::delete_child(ProcessContext& context, const Call& call) {
   const Term id = call.request.id;
-  const Answer then = [this, caller = call.caller](ProcessContext& own, const Term& result) {
-    local_.answer(own, caller, {.value = result});
+  const TermAnswer then = [this, caller = call.caller](ProcessContext& own, const Term& result) {
+    calls_.answer(own, caller, {.value = result});
   };
   const auto view = sup_.local->find(id);
   const bool is_refused =
-      (view && view->state == Supervisor::ChildState::running) || is_in_minority();
+      (view && view->state == Supervisor::ChildState::running) || parts_.minority_refusal();
   if (sup_.is_unlisted(id) && !is_refused && !call.has_read_record) {
     // The owner may change while the server's record is read, so the call is routed anew.
     const Call again{SupRequest::parse(call.request.term()), call.caller, true};
-    return local_.activator().delete_server(
+    return activator_.delete_server(
         context, id, [this, again](ProcessContext& own) { accept(own, again); }, then);
   }
   // What the child has saved goes before the answer, since one that is added under its id is new.
   const auto deleted = [this, id, then](ProcessContext& own, const Term& result) {
     if (!result.is_atom("ok")) return then(own, result);
-    const auto removed = [then, self = own.self()](ProcessContext& in, const Term& outcome) {
-      in.run_in(self, [=](ProcessContext& last) { then(last, outcome); });
-    };
     parts_.dispatcher.forget({sup_.name, id});
     sup_.servers->forget(id);
-    parts_.store.remove(own, {sup_.name, id}, answer_as_term(removed));
+    parts_.store.remove(own, {sup_.name, id}, answer_in_caller(own, answer_as_term(then)));
   };
   carry_out(context, {call.request, asked_by::Code{deleted, request_tag(call.caller)}});
 }
@@ -183,8 +157,8 @@ void LocalRequests::add_child(ProcessContext& context, const Term& from, const T
   const bool was_there = id && sup_.local->find(*id);
   const bool is_new = id && !was_there && !sup_.list->keeps(*id);
   const auto [listed, child] = to_keep(spec, parsed);
-  const auto added = std::make_shared<AddedChild>(parts_.spec_writer, local_.state(), from, listed,
-                                                  child, was_there);
+  const auto added = std::make_shared<AddedChild>(parts_.spec_writer, parts_.shared_sup, from,
+                                                  listed, child, was_there);
   if (is_new) added->propose();
   SupRequest start = SupRequest::parse(tuple(atom("start_new_child"), spec));
   start.spec = parsed;
@@ -192,8 +166,11 @@ void LocalRequests::add_child(ProcessContext& context, const Term& from, const T
     added->started(own, result);
   };
   carry_out(context, {std::move(start), asked_by::Code{started, from[1]}});
-  if (is_new && !added->is_started() && sup_.local->find(*id) && sup_.list->adds_while_starting())
-    added->keep(context);
+  if (!is_new || !sup_.list->adds_while_starting()) return;
+  // This follows the supervisor's effects, so that a start that fails at once writes nothing.
+  context.run_in(context.self(), [this, added, id = *id](ProcessContext& own) {
+    if (!added->is_started() && sup_.local->find(id)) added->keep(own);
+  });
 }
 
 // Returns the spec for the list of children, as a term and parsed. A child that does not move when
@@ -208,19 +185,15 @@ std::pair<Term, SharedSpec> LocalRequests::to_keep(const Term& spec,
   return {with_attempt(to_map(pinned), attempt_in(spec)), pinned};
 }
 
-bool LocalRequests::is_in_minority() const {
-  return parts_.ring.minority() || (sup_.manager && sup_.manager->status().stands_down);
-}
-
 std::optional<Term> LocalRequests::answered_at_once(const SupRequest& request) const {
   if (request.is(Kind::which_children) && !sup_.local->stopping()) return which_children_here(sup_);
   if (request.is(Kind::which_child) && !sup_.local->stopping())
     return which_child_of(which_children_here(sup_), request.id);
   if (request.is(Kind::count_children) && !sup_.local->stopping()) return count_children_here(sup_);
-  const bool minority = is_in_minority();
+  const auto minority = parts_.minority_refusal();
   const bool deletes = request.is(Kind::delete_child);
   // A child on demand that is not active has nothing but its saved state.
-  if ((deletes || request.is(Kind::terminate_child)) && local_.activator().is_passive(request.id))
+  if ((deletes || request.is(Kind::terminate_child)) && activator_.is_passive(request.id))
     return atom("ok");
   // An earlier deletion has not reached the list of children. After `ok`, the caller removes it.
   if (deletes && !minority && !sup_.local->find(request.id) && sup_.list->spreads_itself() &&
@@ -239,8 +212,7 @@ std::optional<Term> LocalRequests::answered_at_once(const SupRequest& request) c
         return error_answer(tuple(failing->reason, to_child_record(*spec, atom("undefined"))));
   // A minority starts nothing, and deletes nothing that the majority may run.
   const bool starts = request.is(Kind::start_child, Kind::start_new_child, Kind::restart_child);
-  if (!minority || !(starts || deletes)) return std::nullopt;
-  return minority_refusal(parts_.ring);
+  return starts || deletes ? minority : std::nullopt;
 }
 
 void LocalRequests::note_end_requested(ProcessContext& context, const SupRequest& request) {
@@ -267,23 +239,23 @@ void LocalRequests::note_end_requested(ProcessContext& context, const SupRequest
 bool LocalRequests::delegate(ProcessContext& context, const Call& call) {
   const auto answered = [this, caller = call.caller](ProcessContext& own,
                                                      const CallResult& result) {
-    local_.answer(own, caller, {.value = answer_of_member(result, true)});
+    calls_.answer(own, caller, {.value = answer_of_member(result, true)});
   };
-  return !is_in_minority() && local_.fallback_starts().delegate(context, call.request, answered);
+  return !parts_.minority_refusal() && delegation_.start(context, call.request, answered);
 }
 
 void LocalRequests::start_for_owner(ProcessContext& context, const Call& call) {
   Call start{SupRequest::parse(call.request.argument()), call.caller};
   const Term id = start.request.id;
   const bool is_start = start.request.is(Kind::start_child, Kind::start_new_child, Kind::add_child);
-  if (!is_start || !local_.fallback_starts().accept(id, call.request.term()))
-    return local_.answer(context, call.caller, {.value = atom("declined")});
+  if (!is_start || !delegation_.accept(id, call.request.term()))
+    return calls_.answer(context, call.caller, {.value = atom("declined")});
 
   // The code on this member defines the static children.
   if (start.request.is(Kind::start_child))
     start.request.spec = sup_.manager->names().static_spec(id);
   dispatch(context, std::move(start));
-  local_.to_manager(
+  sup_.tell_manager(
       context, [id](ChildManager& manager, Instant now) { manager.delegation_begun(id, now); });
 }
 
@@ -303,21 +275,17 @@ void LocalRequests::release_first(ProcessContext& context, const Call& call) {
   if (sup_.local->awaits_attempt(request.id) && request.is(Kind::delete_child))
     terminate_here(context, request.id);
   const bool is_unknown = !sup_.local->find(request.id) && !sup_.list->keeps(request.id);
-  const auto released = [=, this, self = context.self()](ProcessContext& in, const Term& result) {
-    in.run_in(self, [=, this](ProcessContext& own) {
-      if (!result.is_atom("ok")) return local_.answer(own, call.caller, {.value = result});
-      const bool is_server = sup_.is_unlisted(request.id);
-      const bool deletes = request.is(Kind::delete_child);
-      // The first start of such a child has killed its node before its spec was stored.
-      if (is_unknown && !is_server && deletes)
-        return local_.answer(own, call.caller, {.value = result});
-      if (is_unknown && is_server && !deletes)
-        return local_.answer(own, call.caller, {.value = ok_answer(atom("undefined"))});
-      dispatch(own, call);
-      local_.perform(own);
-    });
+  const auto released = [=, this](ProcessContext& own, const Term& result) {
+    const bool is_server = sup_.is_unlisted(request.id), deletes = request.is(Kind::delete_child);
+    // The first start of such a child has killed its node before its spec was stored.
+    if (!result.is_atom("ok") || (is_unknown && !is_server && deletes))
+      calls_.answer(own, call.caller, {.value = result});
+    else if (is_unknown && is_server && !deletes)
+      calls_.answer(own, call.caller, {.value = ok_answer(atom("undefined"))});
+    else dispatch(own, call);
   };
-  parts_.faults.release(context, {sup_.name, request.id}, answer_as_term(released));
+  parts_.faults.release(context, {sup_.name, request.id},
+                        answer_in_caller(context, answer_as_term(released)));
 }
 
 // The supervisor's table takes over a child whose start the manager tries again.
@@ -338,9 +306,8 @@ void LocalRequests::take_up_failing(ProcessContext& context, const SupRequest& r
 }
 
 void LocalRequests::terminate_here(ProcessContext& context, const Term& id) {
-  const Term request = tuple(atom("terminate_child"), id);
-  note_end_requested(context, SupRequest::parse(request));
-  sup_.local->call(local_.calls().unawaited(), request, context.time().now);
+  note_end_requested(context, SupRequest::parse(tuple(atom("terminate_child"), id)));
+  calls_.tell(context, "terminate_child", id);
 }
 
 }  // namespace supervisorring

@@ -9,32 +9,21 @@
 //   - A deletion is answered only when the child's saved state is gone too.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <utility>
 
-#include "supervision/supervisor/local_parts.h"
-#include "supervision/supervisor/open_calls.h"
-#include "supervision/supervisor/sup_request.h"
+#include "supervision/servers/activator.h"
+#include "supervision/servers/message_editor.h"
 
 namespace supervisorring {
 
 class LocalRequests {
  public:
-  LocalRequests(const LocalParts& parts, LocalSup& local, SupervisorState& sup)
-      : parts_(parts), local_(local), sup_(sup) {}
+  LocalRequests(const SupParts& parts, Delegation& delegation, Activator& activator,
+                MessageEditor& editor)
+      : parts_(parts), delegation_(delegation), activator_(activator), editor_(editor) {}
 
   void handle_call(ProcessContext&, const Term& from, const Term& request);
-
-  // Serves a request from within this member. A restarted port program knows by `tag` whether the
-  // last one has begun it. `parsed` is as for Supervisor::call().
-  using Answer = std::function<void(ProcessContext&, const Term& result)>;
-  void request(ProcessContext&, const Term& tag, const Term& request, Answer then,
-               const SharedSpec& parsed = {});
-
-  // `then` gets the supervisor's reply, or the refusal of a minority.
-  using Started = std::function<void(ProcessContext&, const SupReply&)>;
-  void start_server(ProcessContext&, const SharedSpec&, Started then);
 
  private:
   using Kind = SupRequest::Kind;
@@ -54,7 +43,6 @@ class LocalRequests {
   void delete_child(ProcessContext&, const Call&);
   void add_child(ProcessContext&, const Term& from, const Term& spec);
   std::pair<Term, SharedSpec> to_keep(const Term& spec, const SharedSpec& parsed) const;
-  bool is_in_minority() const;
   std::optional<Term> answered_at_once(const SupRequest&) const;
   void note_end_requested(ProcessContext&, const SupRequest&);
 
@@ -67,9 +55,12 @@ class LocalRequests {
   void take_up_failing(ProcessContext&, const SupRequest&);
   void terminate_here(ProcessContext&, const Term& id);
 
-  const LocalParts& parts_;
-  LocalSup& local_;
-  SupervisorState& sup_;
+  const SupParts& parts_;
+  SupervisorState& sup_ = parts_.sup;
+  OpenCalls& calls_ = parts_.calls;
+  Delegation& delegation_;
+  Activator& activator_;
+  MessageEditor& editor_;
 };
 
 }  // namespace supervisorring

@@ -1,78 +1,63 @@
-// LocalStarts: carries out the starts that a local Supervisor orders, in its process.
+// LocalStarts: starts the instances of a local supervisor, holders and candidates alike.
 //
-// Each start waits until the store admits it. The ChildHost then starts a BEAM child. A C++ child
-// is started here, and goes through those of the other phases that apply to it.
+// A holder waits until the store admits it. The ChildHost then starts a BEAM process, and a C++
+// instance is started here. The InstanceTable has the phase of each start.
 //
 // Invariants:
-//   - The Supervisor gets one result for each start: started() or start_failed().
+//   - Each start has one result, which goes to the Supervisor or to Candidacy::on_start.
 //   - A C++ instance handles no message before it has what its child has saved.
 //   - It does not start while the code of the child's last instance is still running.
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <optional>
-#include <unordered_map>
 
+#include "supervision/servers/message_editor.h"
 #include "supervision/supervisor/local_parts.h"
+#include "supervision/supervisor/takeovers.h"
 
 namespace supervisorring {
 
 class LocalStarts {
  public:
-  explicit LocalStarts(const LocalParts& parts, LocalSup& local, SupervisorState& sup)
-      : parts_(parts), local_(local), sup_(sup) {}
+  LocalStarts(const SupParts& parts, BeamModules& modules, Takeovers& takeovers,
+              MessageEditor& editor)
+      : parts_(parts), modules_(modules), takeovers_(takeovers), editor_(editor) {}
 
-  void start(ProcessContext&, const SupStart&);
+  void start(ProcessContext&, const SupStart&, std::unique_ptr<Candidacy> = nullptr);
   void abandon(ProcessContext&, const SupAbandon&);
-  // Returns true if that exit has failed a start.
-  bool exited(ProcessContext&, const Term& pid, const Term& reason);
-  // Returns the child whose C++ instance is starting under that pid.
-  std::optional<Term> id_of(const Term& pid) const;
 
-  // The ChildHost calls these, also for the candidates of handoffs, which are in no phase here.
-  void start_here(ProcessContext&, StartToken, NativeStart);
-  void start_answered(ProcessContext&, StartToken, const NativeStartResult&);
+  // The ChildHost reports by these. A start that it has taken over has no entry.
+  void begin_init(ProcessContext&, InstanceTable::Entry&, const Term& proxy = {});
+  // `pid` is `undefined` after `ignore`.
+  void succeed(ProcessContext&, StartToken, const Term& pid, const std::optional<Term>& info = {});
+  void fail(ProcessContext&, StartToken, const Term& reason);
 
-  // `then` gets what a C++ instance is to begin with.
+  // `then` gets what a C++ instance is to begin with, or the reason why it cannot start.
   using Release = child_event::Release;
-  using Restored = std::function<void(ProcessContext&, Result<Release>)>;
-  void restore(ProcessContext&, const Term& id, Role, Restored then);
+  using Restored = std::function<void(ProcessContext&, const OrReason<Release>&)>;
+  void restore(ProcessContext&, const Term& id, Role, const Restored& then);
 
  private:
-  enum class Phase : std::uint8_t {
-    unadmitted,     // It waits for the store, an edit of messages, or the worker process.
-    awaiting_code,  // The last instance has yet to return from a callback.
-    in_init,
-    loading,  // Its init has returned, and it is held until it has its saved state.
-  };
-  struct Start {
-    Phase phase = Phase::unadmitted;
-    Term id = {};
-    bool restores = false;
-    Term pid = {};  // from the beginning of init
-  };
+  using Entry = InstanceTable::Entry;
+  using Phase = InstanceTable::Phase;
 
-  bool is_in(Phase, StartToken) const;
-  // Returns false if the start has been abandoned meanwhile.
-  bool end_wait(StartToken);
-  void start_admitted(ProcessContext&, const SupStart&);
+  void admit(ProcessContext&, const SupStart&);
+  void launch(ProcessContext&, const SupStart&);
   void edit_messages(ProcessContext&, const SupStart&);
-  bool awaits_worker_process(ProcessContext&, const SupStart&);
   void refuse(ProcessContext&, const SupStart&, const std::string& why);
-  void start_native(ProcessContext&, const SupStart&, Worker);
+  void start_native(ProcessContext&, const SupStart&, Entry&, Worker);
+  bool restores(const SupStart&) const;
   bool is_first_start(const SupStart&) const;
-  void restore_nothing(ProcessContext&, const Term& id, const Restored& then);
-  void load(ProcessContext&, StartToken, const Term& id, const Term& pid);
-  void succeed(ProcessContext&, StartToken, const Term& pid);
-  void fail(ProcessContext&, StartToken, const Term& reason);
-  void erase(StartToken);
+  void init_done(ProcessContext&, StartToken, const NativeStartResult&);
+  void load(ProcessContext&, const Entry&);
 
-  const LocalParts& parts_;
-  LocalSup& local_;
-  SupervisorState& sup_;
-  std::unordered_map<StartToken, Start> starts_;
-  std::unordered_map<Term, StartToken> tokens_;  // of those that have a pid
+  const SupParts& parts_;
+  SupervisorState& sup_ = parts_.sup;
+  InstanceTable& table_ = parts_.table;
+  BeamModules& modules_;
+  Takeovers& takeovers_;
+  MessageEditor& editor_;
 };
 
 }  // namespace supervisorring

@@ -4,7 +4,6 @@
 
 #include "cluster/member/requests.h"
 #include "supervision/member/join_check.h"
-#include "supervision/servers/activator.h"
 #include "supervision/supervisor/child_host.h"
 #include "supervision/supervisor/failing_children.h"
 #include "supervision/supervisor/local_sup.h"
@@ -263,8 +262,7 @@ void ManagerProcess::activate_view(ProcessContext& context) {
   if (sup_->list->spreads_itself() || sup_->list->is_expired()) read_list(context);
   sup_->manager->view_activated(activated_, std::move(runners), context.time().now);
   if (sup_->manager->fallbacks().may_decline() || sup_->flags.on_demand)
-    in_local(context,
-             [](LocalSup& local, ProcessContext& own) { local.fallback_starts().ask_again(own); });
+    in_local(context, [](LocalSup& local, auto& own) { local.delegation().members_changed(own); });
 }
 
 bool ManagerProcess::ring_is_new() const {
@@ -394,7 +392,7 @@ void ManagerProcess::perform(ProcessContext& context) {
   if (const auto line =
           sup_->progress.look(sup_->manager->report().status().all(), context.time().now))
     context.log(LogLevel::notice, to_text(sup_->name, 200) + ": " + *line);
-  if (sup_->up_until) tell_up(context);
+  if (sup_->up_until || parts_.view_awaited_until) tell_up(context);
   set_timer(context);
 }
 
@@ -407,12 +405,18 @@ void ManagerProcess::set_timer(ProcessContext& context) {
 }
 
 void ManagerProcess::tell_up(ProcessContext& context) {
+  const bool has_view = sup_->manager->holders().are_known() && parts_.resolver.settled(*sup_);
+  if (has_view) parts_.view_awaited_until.reset();
+  if (!sup_->up_until) return;
+  if (!has_view && !parts_.view_awaited_until) parts_.view_awaited_until = sup_->up_until;
+
   const PlacementReport::Status status = sup_->manager->report().status();
-  const bool busy = sup_->list->reading() || !sup_->manager->holders().are_known() ||
-                    !parts_.resolver.settled(*sup_) || status.waiting_to_start > 0 ||
+  const bool busy = !has_view || sup_->list->reading() || status.waiting_to_start > 0 ||
                     status.starting > 0 || status.asked_for > 0;
   const bool ends_soon = parts_.ring.settled() || parts_.connected.joins_connected();
-  if (busy && ends_soon && context.time().now < *sup_->up_until) return;
+  const Instant until =
+      std::min(*sup_->up_until, parts_.view_awaited_until.value_or(Instant::max()));
+  if (busy && ends_soon && context.time().now < until) return;
   sup_->up_until.reset();
   parts_.settings.host->is_up(sup_->name);
 }
@@ -471,7 +475,7 @@ void ManagerProcess::perform_one(ProcessContext& context, MgrEffect& effect) {
   if (std::holds_alternative<MgrRenewView>(effect)) return parts_.views.renew(context, sup_->name);
   if (auto* e = std::get_if<MgrDelete>(&effect))
     return in_local(context, [id = e->id](LocalSup& local, ProcessContext& ctx) {
-      local.call(ctx, tuple(atom("delete_child"), id), [](ProcessContext&, const Term&) {});
+      local.parts().calls.tell(ctx, "delete_child", id);
     });
   if (auto* e = std::get_if<MgrSend>(&effect)) {
     flush(context);
@@ -512,12 +516,11 @@ void ManagerProcess::start(ProcessContext& context, std::vector<MgrStart> starts
 }
 
 void ManagerProcess::stop(ProcessContext& context, const Term& id) {
-  in_local(context, [sup = sup_, id](LocalSup& local, ProcessContext& ctx) {
-    local.call(ctx, tuple(atom("terminate_child"), id), [](ProcessContext&, const Term&) {});
-    local.call(ctx, tuple(atom("delete_child"), id), [sup, id](ProcessContext& in, const Term&) {
-      sup->local_process->forget_holding(id);
-      sup->manager_box.put(
-          in, [sup, id](ProcessContext& mine) { sup->manager->stopped(id, mine.time().now); });
+  in_local(context, [id](LocalSup& local, ProcessContext& own) {
+    const SupParts& parts = local.parts();
+    parts.calls.remove(own, id, [&parts, id](ProcessContext& in, const Term&) {
+      parts.end_holding(id);
+      parts.sup.tell_manager(in, [id](auto& manager, Instant now) { manager.stopped(id, now); });
     });
   });
 }

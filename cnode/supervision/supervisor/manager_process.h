@@ -57,6 +57,8 @@ class ManagerProcess : public Process {
     const NativeRuntime& native;
     ClusterMerge& merge;
     BypassedOwners& bypassed;
+    // All supervisors that start on a member without a view wait for one until then.
+    std::optional<Instant>& view_awaited_until;
   };
   ManagerProcess(const Parts& parts, std::shared_ptr<SupervisorState> sup)
       : parts_(parts), sup_(std::move(sup)) {}

@@ -1,13 +1,15 @@
-// OpenCalls: who waits for each call that a Supervisor has not answered yet.
+// OpenCalls: makes the calls to a local Supervisor, and passes its answers on to those who wait.
 #pragma once
 
 #include <functional>
 #include <optional>
 #include <unordered_map>
 #include <variant>
+#include <vector>
 
-#include "otp/node/process.h"
-#include "otp/supervisor/supervisor.h"
+#include "cluster/member/store_result.h"
+#include "otp/util/overloaded.h"
+#include "placement/owners/supervisors.h"
 
 namespace supervisorring {
 
@@ -19,7 +21,7 @@ struct Process {
 };
 // This program's own code. `tag` names the request across a restart of the port program.
 struct Code {
-  std::function<void(ProcessContext&, const Term& result)> then;
+  TermAnswer then;
   std::optional<Term> tag = {};
 };
 // The child manager, which is told of its starts in batches.
@@ -45,15 +47,38 @@ inline std::optional<Term> request_tag(const SupCaller& caller) {
 
 class OpenCalls {
  public:
+  explicit OpenCalls(SupervisorState& sup) : sup_(sup) {}
+
   CallId open(SupCaller caller) {
     callers_.emplace(++last_, std::move(caller));
     return last_;
   }
-  // Numbers a call whose answer nobody needs.
-  CallId unawaited() { return ++last_; }
-  std::optional<SupCaller> close(CallId call) {
-    const auto entry = callers_.extract(call);
-    return entry ? std::optional(std::move(entry.mapped())) : std::nullopt;
+  // These ask the Supervisor itself, whoever holds the child. Nobody needs the first's answer.
+  void tell(ProcessContext& context, const char* request, const Term& id) {
+    sup_.local->call(++last_, tuple(atom(request), id), context.time().now);
+  }
+  void remove(ProcessContext& context, const Term& id, TermAnswer then) {
+    tell(context, "terminate_child", id);
+    sup_.local->call(open(asked_by::Code{std::move(then)}), tuple(atom("delete_child"), id),
+                     context.time().now);
+  }
+
+  void close(ProcessContext& context, const SupReply& reply) {
+    if (const auto entry = callers_.extract(reply.call)) answer(context, entry.mapped(), reply);
+  }
+  void answer(ProcessContext& context, const SupCaller& caller, const SupReply& reply) {
+    const Overloaded cases{
+        [&](const asked_by::Process& by) { context.reply(by.from, reply.value); },
+        [&](const asked_by::Code& by) { by.then(context, reply.value); },
+        [&](const asked_by::Manager& by) { starts_done_.emplace_back(by.child, reply.value); },
+        [&](const asked_by::Activator& by) { by.then(context, reply); }};
+    std::visit(cases, caller);
+  }
+  void answer_manager(ProcessContext& context) {
+    if (starts_done_.empty()) return;
+    sup_.tell_manager(context, [done = std::exchange(starts_done_, {})](auto& manager, Instant at) {
+      for (const auto& [id, result] : done) manager.start_done(id, result, at);
+    });
   }
 
   template <class Who>
@@ -61,14 +86,18 @@ class OpenCalls {
     const auto entry = callers_.find(call);
     return entry != callers_.end() && std::holds_alternative<Who>(entry->second);
   }
-  std::optional<Term> tag_of(CallId call) const {
+  // Returns the tag of the request that the call carries out, or `none`.
+  Term tag_of(CallId call) const {
     const auto entry = callers_.find(call);
-    return entry == callers_.end() ? std::nullopt : request_tag(entry->second);
+    const auto tag = entry == callers_.end() ? std::nullopt : request_tag(entry->second);
+    return tag.value_or(atom("none"));
   }
 
  private:
+  SupervisorState& sup_;
   CallId last_ = 0;  // The supervisor's own restarts have the number 0.
   std::unordered_map<CallId, SupCaller> callers_;
+  std::vector<Term::Pair> starts_done_;  // ids and results that the child manager has yet to get
 };
 
 }  // namespace supervisorring

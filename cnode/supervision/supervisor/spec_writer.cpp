@@ -4,6 +4,7 @@
 #include "otp/supervisor/start_answer.h"
 #include "otp/supervisor/start_attempt.h"
 #include "otp/term/answer.h"
+#include "otp/util/check.h"
 
 namespace supervisorring {
 
@@ -30,6 +31,7 @@ void SpecWriter::stop_again(ProcessContext& context, const Term& sup, const Shar
 
 void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec,
                       SpecSource::Answer then, SharedSpec child) {
+  detail::require(supervisors_.find(sup) != nullptr, "a child is written for a known supervisor");
   if (!child) {
     auto checked = supervisors_.find(sup)->list->parse(spec);
     if (const Term* reason = std::get_if<Term>(&checked))

@@ -23,7 +23,7 @@ class SpecWriter {
       : ring_(ring), peers_(peers), supervisors_(supervisors), views_(views), resolver_(resolver) {}
 
   // `then` gets the list's answer, or an error. A caller that has parsed `spec` passes the
-  // result as `child`. REQUIRES: the supervisor is known here.
+  // result as `child`.
   void keep(ProcessContext&, const Term& sup, const Term& spec, SpecSource::Answer then,
             SharedSpec child = {});
   // Where members do not hear of a change by themselves, their child managers read the list again.

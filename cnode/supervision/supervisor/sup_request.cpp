@@ -6,7 +6,7 @@
 //   - start_child starts it whatever `max_children` is. It comes from a member that hands the child
 //     off, or from OTP. A legacy owner always gets this request.
 //   - add_child_here is as add_child, whoever owns the child. A C node sends it to a BEAM if it
-//     cannot decline a single child (fallback_starts.h).
+//     cannot decline a single child (delegation.h).
 //   - keep_child stores the spec after a mere start. It is a function of the member, which the
 //     caller's side calls, and no request to a supervisor.
 #include "supervision/supervisor/sup_request.h"

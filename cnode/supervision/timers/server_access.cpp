@@ -158,12 +158,10 @@ void ServerAccess::activate_and_ask(ProcessContext& context, const Term& server,
 
 void ServerAccess::read(ProcessContext& context, const Term& server, Rows then,
                         std::optional<RowKind> only) const {
-  store_.read(context, key_of_server(server),
-              [only, self = context.self(), then = std::move(then)](ProcessContext& in,
-                                                                    const StoreResult& result) {
-                in.run_in(self,
-                          [=](ProcessContext& own) { then(own, message_rows_in(result, only)); });
-              });
+  const auto read = [only, then = std::move(then)](ProcessContext& own, const StoreResult& result) {
+    then(own, message_rows_in(result, only));
+  };
+  store_.read(context, key_of_server(server), answer_in_caller(context, read));
 }
 
 }  // namespace supervisorring

@@ -2,16 +2,12 @@
 
 #include <algorithm>
 #include <iterator>
-#include <ranges>
 
-#include "otp/node/ambiguous_exits.h"
 #include "otp/node/system_message.h"
 #include "otp/term/extent.h"
 #include "otp/util/overloaded.h"
-#include "worker/child/encoded_call.h"
 #include "worker/child/name_stand_in.h"
 #include "worker/child/open_stream.h"
-#include "worker/server/request_meta.h"
 
 namespace supervisorring {
 
@@ -22,13 +18,6 @@ namespace action = child_action;
 
 constexpr std::size_t kKeptActions = 4 * kEventsPerTurn;  // room that is kept
 constexpr Duration kWarnEvery = std::chrono::seconds(10);
-// A pause holds a server's requests this long for a deferred reply, counted from the call. For a
-// later one, the server is resumed (placement/handoff/source.h).
-constexpr Duration kDeferredGrace = std::chrono::milliseconds(500);
-
-bool is_call(const Term& message) {
-  return message.is_tagged("$gen_call", 3) && message[1].is_tuple(2) && message[1][0].is_pid();
-}
 
 // Returns null unless the action sends a message or a request.
 Term* addressee_of(ChildAction& any) {
@@ -45,41 +34,6 @@ bool is_refusal(const Term& reply) {
 
 bool is_quiet(const Term& reason) {
   return reason.is_atom("normal") || reason.is_atom("shutdown") || reason.is_tagged("shutdown", 2);
-}
-
-// Returns why the target could not decode the state as a part of a message, if it could not.
-std::optional<Term> why_undecodable(const Term& state, std::size_t most_elements) {
-  const TermExtent extent = measure(state);
-  if (!too_deep_to_share(extent) && extent.elements <= most_elements) return std::nullopt;
-  return binary("save_state() gives a term of " + std::to_string(extent.elements) +
-                " elements and depth " + std::to_string(extent.depth) +
-                ", which a member cannot receive");
-}
-
-// This leaves room for the message around the state.
-constexpr std::size_t kMostWholeElements = kMaxFrameElements - 1000;
-
-// The private pid: the child handles at once what is sent to it.
-class WayIn : public Process {
- public:
-  WayIn(Term control, Term child) : control_(std::move(control)), child_(std::move(child)) {}
-
-  void started(ProcessContext& context) override { monitor_ = context.monitor(child_); }
-  bool handles_system_messages() const override { return true; }
-
-  void handle_message(ProcessContext& context, const Term& message) override {
-    if (message.is_tagged("DOWN", 5) && message[1] == monitor_) return context.exit(message[4]);
-    if (message.is_tuple(2) && message[0] == control_) return context.exit(atom("normal"));
-    context.send(child_, tuple(control_, atom("by_way_in"), message));
-  }
-
- private:
-  const Term control_, child_;
-  Term monitor_;
-};
-
-bool is_request(const Term& message) {
-  return message.is_tagged("$gen_call", 3) || message.is_tagged("$gen_cast", 2);
 }
 
 }  // namespace
@@ -107,7 +61,7 @@ void NativeChild::started(ProcessContext& context) {
 // up a handoff. Streams have backpressure of their own.
 void NativeChild::set_congested(Congested cause) {
   if (cause == Congested::no) strand_->unblock(Mailbox::congested);
-  else if (sends_unasked_ && phase_ == Phase::running) strand_->mailbox().block(Mailbox::congested);
+  else if (sends_unasked_ && just_runs()) strand_->mailbox().block(Mailbox::congested);
 
   const bool was_full = std::exchange(port_is_full_, has_proxy_ && cause == Congested::by_port);
   if (was_full && !port_is_full_) runtime_.home->pool.add_ready(strand_->pid());
@@ -118,10 +72,10 @@ void NativeChild::ended(ProcessContext& context, const Term& reason) {
   if (starting_) answer_start(context, NativeStartFailed{reason});
   if (!strand_) return;
   if (server() && reason.is_atom("shutdown")) server()->shut_down(context);
-  if (server() && phase_ != Phase::forwarding) {
+  if (server() && !is_forwarding()) {
     const auto is_cast = [](const Term& message) { return message.is_tagged("$gen_cast", 2); };
     server()->log_dropped_casts(
-        context, rare_->handing ? std::ranges::count_if(rare_->handing->waiting, is_cast) : 0);
+        context, handoff() ? std::ranges::count_if(handoff()->waiting(), is_cast) : 0);
   }
   --runtime_.running;
   runtime_.heavy.erase(context.self());
@@ -150,12 +104,10 @@ void NativeChild::tell_stub_of_end(ProcessContext& context, const Term& reason,
 
 // A call is moved to the strand, so that the other thread holds the only reference to it.
 void NativeChild::take_message(ProcessContext& context, Term&& message) {
-  if (!is_call(message)) return handle_message(context, message);
+  if (!is_gen_call(message)) return handle_message(context, message);
   if (server() && server()->handle_at_once(context, message)) return;
-  const Term& request = message[2];
-  if (request.is_tuple() && request.size() >= 2 && request[0] == runtime_.control) {
-    return handle_control(context, message[1], request);
-  }
+  if (is_command(runtime_.control, message[2]))
+    return handle_command(context, message[1], message[2]);
   deliver(context, std::move(message));
 }
 
@@ -165,24 +117,11 @@ void NativeChild::handle_message(ProcessContext& context, const Term& message) {
   const bool has_memberships =
       (rare_ && rare_->memberships) || message.is_tagged("$delegate_barrier", 3);
   if (has_memberships && memberships().handle_message(context, message)) return finish_end(context);
-  if (message.is_tuple(2) && message[0] == runtime_.control) {
-    if (message[1].is_atom("resume")) return resume(context);
-    if (message[1].is_atom("grace_over")) return check_drained(context);
-    if (message[1].is_atom("unseal")) return unseal();
-    if (message[1].is_atom("transfer")) {
-      transfer_ = Transfer::expected;
-      return;
-    }
-    rare().forward_limit_reached = true;
-    return finish_end(context);
-  }
-  if (message.is_tuple(3) && message[0] == runtime_.control)
-    return handle_hand_message(context, message);
+  if (is_command(runtime_.control, message)) return handle_command(context, Term(), message);
   if (rare_ && message.is_tuple(2) && !rare_->timer_token.is_nil() &&
       message[0] == rare_->timer_token) {
     const auto timer = static_cast<RequestId>(message[1].to_int64());
-    if (rare_->timers.erase(timer) > 0 && phase_ != Phase::forwarding)
-      strand_->push(event::TimerFired{timer});
+    if (rare_->timers.erase(timer) > 0 && !is_forwarding()) strand_->push(event::TimerFired{timer});
     return;
   }
   if (message.is_tagged("EXIT", 3) && !parent_.is_nil() && message[1] == parent_) {
@@ -195,8 +134,7 @@ void NativeChild::handle_message(ProcessContext& context, const Term& message) {
 }
 
 void NativeChild::deliver(ProcessContext& context, Term&& message) {
-  if (phase_ == Phase::forwarding) return forward(context, message);
-  if (rare_ && rare_->handing) return keep_waiting(context, std::move(message));
+  if (handoff()) return handoff()->take(context, std::move(message));
   enqueue(context, std::move(message));
 }
 
@@ -207,38 +145,14 @@ void NativeChild::enqueue(ProcessContext& context, Term&& message) {
 
 void NativeChild::refuse(ProcessContext& context, const Term& message) {
   ++rare().dropped;
-  if (is_call(message)) context.fail_call(message[1], tuple(atom("mailbox_full"), context.self()));
+  if (is_gen_call(message))
+    context.fail_call(message[1], tuple(atom("mailbox_full"), context.self()));
   const Instant now = context.time().now;
   if (message.is_tagged("$gen_cast", 2)) runtime_.cast_dropped(strand_->child(), now);
   if (now < rare_->next_full_warning) return;
   rare_->next_full_warning = now + kWarnEvery;
   context.log(LogLevel::warning, describe() + ": mailbox full, " + std::to_string(rare_->dropped) +
                                      " messages dropped so far");
-}
-
-void NativeChild::forward(ProcessContext& context, const Term& message) {
-  if (!is_call(message)) return context.send(rare().new_pid, request_meta::bare_message(message));
-  const std::optional<Term> request = encoded_call::plain_request(message[2]);
-  if (!request) return context.reply(message[1], encoded_call::refusal());
-
-  ++rare().open_forwards;
-  const auto answer = [this, from = message[1]](ProcessContext& own, const CallResult& result) {
-    own.answer(from, result);
-    --rare_->open_forwards;
-    finish_end(own);
-  };
-  const auto called = [this, answer](ProcessContext& own, const CallResult& result) {
-    if (result.ok || !reads_as_undelivered(result.value)) return answer(own, result);
-    // The caller would ask about this instance, but the call may have ended the successor.
-    own.erpc(rare_->new_pid.node(), atom("supervisorring"), atom("may_repeat"),
-             {strand_->child().supervisor, rare_->new_pid}, kForwardLimit,
-             [answer, result](ProcessContext& in, const CallResult& verdict) {
-               const bool may_have_run = verdict.ok && !verdict.value.is_atom("true");
-               answer(in, may_have_run ? CallResult{false, atom("shutdown")} : result);
-             });
-  };
-  const bool is_repeatable = server() != nullptr && !ServerCall::from(message[2]).is_plain();
-  context.call(rare_->new_pid, *request, {is_repeatable ? kDeferredGrace : kForwardLimit}, called);
 }
 
 void NativeChild::handle_down(ProcessContext& context, const Term& message) {
@@ -264,13 +178,13 @@ void NativeChild::handle_system(ProcessContext& context, const Term& message) {
   // A release upgrade changes no C++ code, so the state stays as it is.
   if (request.is_tagged("change_code", 4) && is_suspended) return context.reply(from, atom("ok"));
   if (request.is_atom("suspend")) {
-    if (phase_ <= Phase::running) strand_->mailbox().block(Mailbox::suspend_asked);
+    if (!handoff()) strand_->mailbox().block(Mailbox::suspend_asked);
     else resume_proxy(context, [] {});
   } else if (!request.is_atom("get_state") && !request.is_atom("get_status")) {
     return answer_system_message(context, *this, message);
   }
   if (is_suspended) strand_->push_urgent(event::Message{message});
-  else if (phase_ == Phase::paused) enqueue(context, Term(message));
+  else if (is_in(ChildHandoff::Phase::paused)) enqueue(context, Term(message));
   else deliver(context, Term(message));
 }
 
@@ -278,7 +192,7 @@ void NativeChild::handle_system(ProcessContext& context, const Term& message) {
 void NativeChild::handle_sys_terminate(ProcessContext& context, const Term& from,
                                        const Term& reason) {
   context.reply(from, atom("ok"));
-  if (phase_ != Phase::running) return strand_->push_urgent(event::Stop{reason});
+  if (!just_runs()) return strand_->push_urgent(event::Stop{reason});
   strand_->streams().cancel();
   if (strand_->mailbox().is_blocked(kSuspension)) return strand_->push_urgent(event::Abort{reason});
   if (server()) strand_->push(event::StopWhenSaved{reason});
@@ -306,15 +220,14 @@ void NativeChild::perform(ProcessContext& context, const action::ShowState& show
 }
 
 std::size_t NativeChild::message_queue_len() const {
-  const std::size_t held = rare_ && rare_->handing ? rare_->handing->waiting.size() : 0;
+  const std::size_t held = handoff() ? handoff()->waiting().size() : 0;
   return held + (strand_ ? strand_->mailbox().length() : 0);
 }
 
 std::optional<Term> NativeChild::messages() const {
   auto waiting = strand_ ? strand_->waiting_messages() : std::vector<Term>();
   if (!waiting) return std::nullopt;
-  if (rare_ && rare_->handing)
-    std::ranges::copy(rare_->handing->waiting, std::back_inserter(*waiting));
+  if (handoff()) std::ranges::copy(handoff()->waiting(), std::back_inserter(*waiting));
   return Term::list(*std::move(waiting));
 }
 
@@ -325,59 +238,53 @@ Term NativeChild::dictionary() const {
        tuple(atom("$ancestors"), parent_.is_pid() ? list({parent_}) : Term())});
 }
 
-// ---- control --------------------------------------------------------------------------------
+// ---- commands -------------------------------------------------------------------------------
 
-// `stop` and `wait` are answered by the end of the process.
-void NativeChild::handle_control(ProcessContext& context, const Term& from, const Term& request) {
-  const std::string_view what = request[1].atom_name();
-  if (what == "stop") return strand_->push_urgent(event::Stop{request[2]});
-  if (what == "is_idle") return context.reply(from, Term::boolean(is_idle()));
-  if (what == "pause") return handle_control_pause(context, from, request[2]);
-  if (what == "halt") return handle_control_halt(context, from);
-  if (what == "free_name") return free_name(context, from);
-  if (what == "forward") return handle_control_forward(context, from, request[2]);
-  if (what == "await_load") {
-    if (rare().asker) rare_->asker = from;
-    else context.reply(from, atom("true"));
-    return;
+void NativeChild::handle_command(ProcessContext& context, const Term& from, const Term& command) {
+  const auto number_at = [&](std::size_t i) { return std::size_t(command[i].to_int64()); };
+  switch (command_in(command)) {
+    case NativeCommand::stop: return strand_->push_urgent(event::Stop{command[2]});
+    case NativeCommand::wait: return;
+    case NativeCommand::release: return release(from, command);
+    case NativeCommand::await_load:
+      if (rare().loader) rare_->loader = from;
+      else context.reply(from, atom("true"));
+      return;
+    case NativeCommand::write_piece:
+      rare().pieces.add(number_at(2), number_at(3), command[4].bytes());
+      return context.reply(from, Term());
+    case NativeCommand::conflict: return merge(context, from, command[2]);
+    case NativeCommand::expect_transfer: transfer_ = Transfer::expected; return;
+    case NativeCommand::free_name: return free_name(context, from);
+    case NativeCommand::pause: return pause(context, from, std::chrono::milliseconds(number_at(2)));
+    case NativeCommand::resume: return resume(context);
+    case NativeCommand::by_way_in:
+      if (!is_in(ChildHandoff::Phase::paused)) return deliver(context, Term(command[2]));
+      if (command[2].is_tagged("system", 3)) return handle_system(context, command[2]);
+      return enqueue(context, Term(command[2]));
+    default:
+      if (handoff()) handoff()->handle_command(context, from, command);
+      else if (!from.is_nil()) context.fail_call(from, atom("busy"));
   }
-  if (what == "release") return handle_control_release(from, request);
-  if (what == "read_piece" || what == "write_piece")
-    return handle_control_piece(context, from, request);
-  if (what != "seal" && what != "conflict") return;
-  if (phase_ != Phase::paused && phase_ != Phase::frozen)
+}
+
+void NativeChild::merge(ProcessContext& context, const Term& from, const Term& state) {
+  if (!is_in(ChildHandoff::Phase::paused) && !is_in(ChildHandoff::Phase::frozen))
     return context.fail_call(from, atom("busy"));
-  if (what == "seal") return freeze(from, request[2].is_atom("true"));
-
-  const Term& state = request[2];
-  event::Conflict conflict = state.is_atom(kInPieces)
-                                 ? event::Conflict{Term(), std::exchange(rare().pieces, {})}
-                                 : event::Conflict{state[0]};
-  unseal();
-  rare().asker = from;
-  strand_->push_urgent(std::move(conflict));
+  handoff()->unseal();
+  rare_->loader = from;
+  strand_->push_urgent(state.is_atom(kInPieces)
+                           ? event::Conflict{Term(), std::exchange(rare_->pieces, {})}
+                           : event::Conflict{state[0]});
 }
 
-// {_, read_piece, Offset} or {_, write_piece, Offset, Total, Bytes}
-void NativeChild::handle_control_piece(ProcessContext& context, const Term& from,
-                                       const Term& request) {
-  const auto number_at = [&](std::size_t i) { return std::size_t(request[i].to_int64()); };
-  const std::size_t offset = number_at(2);
-  StatePieces& pieces = rare().pieces;
-
-  if (request[1].is_atom("write_piece")) {
-    pieces.add(offset, number_at(3), request[4].bytes());
-    context.reply(from, Term());
-  } else if (offset < pieces.size()) {
-    context.reply(from, pieces.piece_at(offset));
-  } else {
-    context.fail_call(from, atom("busy"));
-  }
+void NativeChild::answer_loader(ProcessContext& context, const Term& value) {
+  if (const auto loader = std::exchange(rare().loader, std::nullopt)) context.reply(*loader, value);
 }
 
-void NativeChild::handle_control_release(const Term& from, const Term& request) {
+void NativeChild::release(const Term& from, const Term& request) {
   using Kind = event::Release::Kind;
-  rare().asker = from;
+  rare().loader = from;
   event::Release release{.kind = static_cast<Kind>(request[3].to_int64()), .example = request[4]};
   if (request[2].is_tuple(1)) release.state = request[2][0];
   if (request[2].is_atom(kInPieces)) release.pieces = std::exchange(rare_->pieces, {});
@@ -439,9 +346,7 @@ void NativeChild::dispatch(ProcessContext& context, ChildAction& any) {
         if (runtime_.tell_stub) runtime_.tell_stub(context.self(), atom("heavy"));
         else runtime_.heavy.insert(context.self());
       },
-      [&](const action::Previewed& a) {
-        context.reply(a.from, why_undecodable(a.state, kMostWholeElements).value_or(a.state));
-      },
+      [&](const action::Previewed& a) { context.reply(a.from, previewed_state(a.state)); },
       [&](const action::ServerFrozen& a) { server()->frozen(context, a); },
       [&](const action::ServerReport& a) { server()->take_report(context, a); },
       [&](const action::ReadRows& a) { server()->read_rows(context, a); },
@@ -451,7 +356,7 @@ void NativeChild::dispatch(ProcessContext& context, ChildAction& any) {
 
 // Few migrate functions look at their replies, so a refusal has to fail the call.
 void NativeChild::perform(ProcessContext& context, const action::Reply& reply) {
-  const bool is_to_migrate = transfer_ != Transfer::none || phase_ == Phase::paused;
+  const bool is_to_migrate = transfer_ != Transfer::none || is_in(ChildHandoff::Phase::paused);
   if (is_to_migrate && is_refusal(reply.value)) context.fail_call(reply.from, reply.value[1]);
   else context.reply(reply.from, reply.value);
   if (rare_ && rare_->deferred.erase(reply.from) > 0) check_drained(context);
@@ -460,15 +365,15 @@ void NativeChild::perform(ProcessContext& context, const action::Reply& reply) {
 // Callers by name reach a candidate only when it has its state.
 void NativeChild::perform(ProcessContext& context, const action::StateTaken& taken) {
   const Term answer = Term::boolean(taken.is_used);
-  if (transfer_ != Transfer::committed) return answer_asker(context, answer);
+  if (transfer_ != Transfer::committed) return answer_loader(context, answer);
   transfer_ = Transfer::none;
   const Term name = local_name(strand_->worker());
-  if (name.is_nil()) return answer_asker(context, answer);
+  if (name.is_nil()) return answer_loader(context, answer);
 
   // The name is free once the signal has been delivered.
   end_stand_in(context);
   context.run_in(context.self(), [this, name, answer](ProcessContext& own) {
-    if (own.register_name(name)) answer_asker(own, answer);
+    if (own.register_name(name)) answer_loader(own, answer);
     else own.exit(tuple(atom("already_started"), own.whereis(name).value_or(name)));
   });
 }
@@ -492,7 +397,7 @@ void NativeChild::perform(ProcessContext& context, const action::TrapExits& want
 CallContinuation NativeChild::answering(RequestId request) {
   return [this, request](ProcessContext&, CallResult result) {
     // The code that has asked has ended with the handoff.
-    if (phase_ == Phase::forwarding) return;
+    if (is_forwarding()) return;
     strand_->push(event::answer(request, result.ok, std::move(result.value)));
   };
 }
@@ -552,7 +457,7 @@ void NativeChild::perform(ProcessContext& context, const action::ClaimEpoch& cla
 }
 
 void NativeChild::perform(ProcessContext& context, const action::Checkpoint& checkpoint) {
-  ++rare().open_forwards;
+  ++rare().open_checkpoints;
   const auto done = [this, replies = checkpoint.replies, request = checkpoint.request](
                         ProcessContext& own, const Term& result) {
     const bool saved = result.is_atom("ok");
@@ -567,7 +472,7 @@ void NativeChild::perform(ProcessContext& context, const action::Checkpoint& che
     else if (!saved && replies.empty())
       own.log(LogLevel::warning,
               describe() + ": its state was not saved: " + to_text(result[1], 200));
-    --rare_->open_forwards;
+    --rare_->open_checkpoints;
     check_drained(own);
     finish_end(own);
   };
@@ -575,7 +480,6 @@ void NativeChild::perform(ProcessContext& context, const action::Checkpoint& che
 }
 
 void NativeChild::perform(ProcessContext& context, const action::InitDone& init) {
-  phase_ = Phase::running;
   began_ = init.result == action::InitDone::Result::ok;
   // The parent learns of a failed start from the answer, and must not get an exit signal too.
   if (!began_ && !parent_.is_nil()) context.unlink(parent_);
@@ -602,13 +506,11 @@ void NativeChild::answer_start(ProcessContext& context, NativeStartResult result
 }
 
 void NativeChild::finish_end(ProcessContext& context) {
-  if (!rare_ || !rare_->end_reason || phase_ == Phase::starting) return;
-  if (phase_ == Phase::halted) return answer_asker(context, atom("ok"));
-  const bool is_awaited = rare_->open_forwards > 0 || !rare_->to_global.empty() ||
-                          (rare_->memberships && rare_->memberships->is_passing());
-  if (phase_ == Phase::forwarding && is_awaited && !rare_->forward_limit_reached) return;
-  const Term& reason = *rare_->end_reason;
-  context.exit(phase_ == Phase::forwarding ? reason_after_forwarding(context) : reason);
+  if (!rare_ || !rare_->end_reason || starting_) return;
+  const bool has_work = rare_->open_checkpoints > 0 || !rare_->to_global.empty() ||
+                        (rare_->memberships && rare_->memberships->is_passing());
+  if (handoff() && !handoff()->may_end(context, has_work)) return;
+  context.exit(is_forwarding() ? reason_after_forwarding(context) : *rare_->end_reason);
 }
 
 // ---- open calls ------------------------------------------------------------------------------
@@ -625,147 +527,57 @@ void NativeChild::perform(ProcessContext& context, const action::Defer& call) {
 }
 
 bool NativeChild::has_open_calls(Instant now) const {
-  return rare_->open_forwards > 0 || !rare_->stream_monitors.empty() ||
+  return rare_->open_checkpoints > 0 || !rare_->stream_monitors.empty() ||
          (server() && !server()->is_settled()) ||
          std::ranges::any_of(rare_->deferred,
                              [now](const auto& call) { return call.second > now; });
 }
 
-// ---- pausing ---------------------------------------------------------------------------------
+// ---- handoffs --------------------------------------------------------------------------------
 
-PauseStep NativeChild::next_step() {
-  rare_->step = PauseStep{static_cast<std::uint64_t>(rare_->step) + 1};
-  return rare_->step;
-}
+void NativeChild::pause(ProcessContext& context, const Term& from, Duration patience) {
+  if (!just_runs()) return context.fail_call(from, atom("busy"));
+  const ChildHandoff::Parts parts{
+      *this, *strand_, rare().last_step, runtime_.control, server() != nullptr, has_proxy_};
+  rare_->handoff = ChildHandoff::begin(context, parts, from, patience);
+  if (!handoff()) return context.fail_call(from, atom("system_limit"));
 
-void NativeChild::handle_control_pause(ProcessContext& context, const Term& from,
-                                       const Term& patience_ms) {
-  if (phase_ != Phase::running) return context.fail_call(from, atom("busy"));
-  const auto way_in = context.spawn(std::make_unique<WayIn>(runtime_.control, context.self()), {});
-  if (!way_in) return context.fail_call(from, atom("system_limit"));
-  phase_ = Phase::flushing;
   const bool was_suspended = strand_->mailbox().is_blocked(kSuspension);
   strand_->unblock(kSuspension | Mailbox::congested);
-  rare().handing = std::make_unique<Handing>();
-  rare_->handing->way_in = *way_in;
-  rare_->asker = from;
-  const auto flush = [this, step = next_step()] {
-    if (phase_ == Phase::flushing && step == rare_->step) strand_->push(event::Flush{step});
-  };
-  if (was_suspended) resume_proxy(context, flush);
-  else flush();
-  context.send_after(std::chrono::milliseconds(patience_ms.to_int64()), context.self(),
-                     tuple(runtime_.control, atom("pause_limit"), *way_in));
+  if (!was_suspended) return handoff()->flush();
+  resume_proxy(context, [this, way_in = handoff()->way_in()] {
+    if (handoff() && handoff()->way_in() == way_in) handoff()->flush();
+  });
 }
 
-// The messages from before the pause have been handled. Open calls may need other messages.
+void NativeChild::resume(ProcessContext& context) {
+  if (transfer_ == Transfer::expected) transfer_ = Transfer::none;
+  if (!handoff() || !handoff()->may_resume()) return;
+  rare_->pieces = {};
+  std::exchange(rare_->handoff, nullptr)->resume(context);
+}
+
 void NativeChild::perform(ProcessContext& context, const action::Flushed& flushed) {
-  if (phase_ != Phase::flushing || flushed.step != rare_->step) return;
-  rare_->handing->was_idle =
+  if (!handoff()) return;
+  const bool is_idle =
       flushed.is_idle_server && !server()->is_deleted() && !has_open_calls(context.time().now);
-  phase_ = Phase::draining;
-  check_drained(context);
-  if (phase_ != Phase::draining) return;
-  if (server())
-    context.send_after(kDeferredGrace, context.self(), tuple(runtime_.control, atom("grace_over")));
-  rare_->handing->bytes = 0;
-  for (Term& message : std::exchange(rare_->handing->waiting, {}))
-    deliver(context, std::move(message));
-}
-
-bool NativeChild::is_idle() const {
-  return phase_ == Phase::paused && rare_->handing->was_idle && rare_->handing->waiting.empty();
+  handoff()->flushed(context, flushed.step, is_idle);
 }
 
 void NativeChild::check_drained(ProcessContext& context) {
-  if (phase_ != Phase::draining || has_open_calls(context.time().now)) return;
-  phase_ = Phase::paused;
-  answer_asker(context, rare_->handing->way_in);
-}
-
-void NativeChild::answer_asker(ProcessContext& context, const Term& value) {
-  if (const auto asker = std::exchange(rare().asker, std::nullopt)) context.reply(*asker, value);
-}
-
-// {Control, by_way_in, Message} or {Control, pause_limit, WayIn}
-void NativeChild::handle_hand_message(ProcessContext& context, const Term& message) {
-  if (message[1].is_atom("pause_limit")) {
-    if (!rare().handing || rare_->handing->way_in != message[2]) return;
-    // An endless stream must not keep the child on a member that leaves.
-    if (phase_ == Phase::flushing || phase_ == Phase::draining)
-      strand_->streams().cancel(atom("handoff"));
-    if (phase_ == Phase::flushing) context.fail_call(*rare_->asker, atom("timeout"));
-    if (phase_ != Phase::draining) return;
-    phase_ = Phase::paused;
-    return answer_asker(context, rare_->handing->way_in);
-  }
-  const Term& inner = message[2];
-  if (phase_ != Phase::paused) return deliver(context, Term(inner));
-  if (inner.is_tagged("system", 3)) return handle_system(context, inner);
-  enqueue(context, Term(inner));
-}
-
-void NativeChild::keep_waiting(ProcessContext& context, Term message) {
-  if (phase_ == Phase::draining && !is_request(message))
-    return enqueue(context, std::move(message));
-  Handing& handing = *rare_->handing;
-  const std::size_t size = std::min(approximate_size(message), kMostMessageCost);
-  if (handing.waiting.size() >= kMaxMailboxMessages || handing.bytes + size > kMaxMailboxBytes)
-    return refuse(context, message);
-  handing.bytes += size;
-  handing.waiting.push_back(std::move(message));
-}
-
-// ---- sealing ---------------------------------------------------------------------------------
-
-void NativeChild::freeze(const Term& from, bool with_state) {
-  unseal();
-  phase_ = Phase::freezing;
-  rare().asker = from;
-  strand_->push_urgent(event::Freeze{next_step(), with_state});
-}
-
-void NativeChild::unseal() {
-  if (phase_ != Phase::freezing && phase_ != Phase::frozen) return;
-  phase_ = Phase::paused;
-  strand_->push_urgent(event::Unfreeze{});
-}
-
-bool NativeChild::finish_freeze(ProcessContext& context, PauseStep step) {
-  if (phase_ != Phase::freezing || step != rare().step) return false;
-  phase_ = Phase::frozen;
-  if (!rare_->new_pid.is_pid()) return true;
-  begin_forwarding(context);
-  return false;
+  if (handoff()) handoff()->check_drained(context);
 }
 
 void NativeChild::perform(ProcessContext& context, const action::StateTooLarge& refusal) {
-  if (finish_freeze(context, refusal.step))
-    context.fail_call(*std::exchange(rare_->asker, {}), binary(refusal.why));
+  if (handoff()) handoff()->not_frozen(context, refusal);
 }
 
 void NativeChild::perform(ProcessContext& context, const action::Frozen& frozen) {
-  if (!finish_freeze(context, frozen.step)) return;
-  if (!frozen.state) return answer_asker(context, Term());
-
-  // A port program takes any number of elements.
-  const Term whole = tuple(*frozen.state);
-  const auto refusal = why_undecodable(whole, has_proxy_ ? kAnyNumber : kMostWholeElements);
-  if (!refusal && frozen.encoded.size() <= kLargestWholeState) return answer_asker(context, whole);
-  if (refusal && (!frozen.encoded || too_deep_to_share(measure(whole))))
-    return context.fail_call(*std::exchange(rare_->asker, {}), *refusal);
-
-  rare_->pieces = frozen.encoded;
-  answer_asker(context, tuple(atom(kInPieces), Term::unsigned_integer(frozen.encoded.size())));
+  if (handoff()) handoff()->frozen(context, frozen);
 }
 
-// The child's code ends, and its process stays to hold the messages.
-void NativeChild::handle_control_halt(ProcessContext& context, const Term& from) {
-  if (phase_ != Phase::frozen) return context.fail_call(from, atom("busy"));
-  phase_ = Phase::halted;
-  rare_->asker = from;
-  take_back_mailbox();
-  strand_->push_urgent(event::Stop{.reason = atom("shutdown"), .is_handoff = true});
+void NativeChild::pass_names_to(ProcessContext& context, const Term& successor) {
+  if (rare_->memberships) rare_->memberships->pass_to(context, successor);
 }
 
 void NativeChild::free_name(ProcessContext& context, const Term& from) {
@@ -773,51 +585,6 @@ void NativeChild::free_name(ProcessContext& context, const Term& from) {
   context.erpc(context.node_name(), atom("erlang"), atom("unregister"), {strand_->worker().name},
                kForwardLimit,
                [from](ProcessContext& own, const CallResult& result) { own.answer(from, result); });
-}
-
-void NativeChild::take_back_mailbox() {
-  auto& waiting = rare_->handing->waiting;
-  std::vector<Term> mailbox = strand_->mailbox().take_messages();
-  for (Term& message : mailbox | std::views::reverse) waiting.push_front(std::move(message));
-}
-
-// ---- the end of a handoff --------------------------------------------------------------------
-
-// The child stays and handles what has waited.
-void NativeChild::resume(ProcessContext& context) {
-  if (transfer_ == Transfer::expected) transfer_ = Transfer::none;
-  if (!rare_ || !rare_->handing || rare_->new_pid.is_pid() || phase_ == Phase::halted) return;
-  unseal();
-  rare_->pieces = {};
-  const auto handing = std::move(rare_->handing);
-  phase_ = Phase::running;
-  answer_asker(context, Term());
-  context.send(handing->way_in, tuple(runtime_.control, atom("over")));
-  for (Term& message : handing->waiting) deliver(context, std::move(message));
-}
-
-void NativeChild::handle_control_forward(ProcessContext& context, const Term& from,
-                                         const Term& new_pid) {
-  if (!rare_ || !rare_->handing) return context.fail_call(from, atom("not_paused"));
-  rare_->new_pid = new_pid;
-  if (phase_ != Phase::frozen && phase_ != Phase::halted) return freeze(from, false);
-  rare_->asker = from;
-  begin_forwarding(context);
-}
-
-void NativeChild::begin_forwarding(ProcessContext& context) {
-  if (phase_ == Phase::frozen) {
-    take_back_mailbox();
-    strand_->push_urgent(event::Stop{.reason = atom("shutdown"), .is_handoff = true});
-  }
-  phase_ = Phase::forwarding;
-  const auto handing = std::move(rare_->handing);
-  for (const Term& message : handing->waiting) forward(context, message);
-  if (rare_->memberships) rare_->memberships->pass_to(context, rare_->new_pid);
-  context.send(handing->way_in, tuple(runtime_.control, atom("over")));
-  answer_asker(context, atom("ok"));
-  context.send_after(kForwardLimit, context.self(), tuple(runtime_.control, atom("forward_limit")));
-  finish_end(context);
 }
 
 // Callers repeat a call that ends with {shutdown, {moved, _}}. So a call that this instance has
@@ -828,8 +595,9 @@ Term NativeChild::reason_after_forwarding(ProcessContext& context) {
     // A caller without an alias learns only the exit reason.
     if (from.is_tuple(2) && from[1].is_reference()) rare_->lost_track = true;
   }
-  if (rare_->open_forwards > 0 || rare_->lost_track) return *rare_->end_reason;
-  return tuple(atom("shutdown"), tuple(atom("moved"), rare_->new_pid));
+  if (handoff()->has_open_forwards() || rare_->open_checkpoints > 0 || rare_->lost_track)
+    return *rare_->end_reason;
+  return tuple(atom("shutdown"), tuple(atom("moved"), handoff()->successor()));
 }
 
 // ---- names -----------------------------------------------------------------------------------
@@ -853,12 +621,11 @@ void NativeChild::begin_with_global_name(ProcessContext& context) {
 }
 
 void NativeChild::perform(ProcessContext& context, const action::Join& join) {
-  if (phase_ != Phase::forwarding)
-    memberships().join(context, join.membership, answering(join.request));
+  if (!is_forwarding()) memberships().join(context, join.membership, answering(join.request));
 }
 
 void NativeChild::perform(ProcessContext& context, const action::Leave& leave) {
-  if (phase_ != Phase::forwarding) memberships().leave(context, leave.membership);
+  if (!is_forwarding()) memberships().leave(context, leave.membership);
 }
 
 Term NativeChild::any_beam() const {

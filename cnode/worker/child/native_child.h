@@ -1,11 +1,9 @@
 // NativeChild: the half of a C++ child that is a process on the node's thread.
 //
 // It hands messages to its ChildStrand and performs what the child's code asks for. The functions
-// of native_process.h reach it as calls of {Control, What, Argument}. Control is a reference that
-// only this node's NativeRuntime knows.
+// of native_process.h reach it as NativeCommands. From a pause on, a ChildHandoff has its messages.
 #pragma once
 
-#include <deque>
 #include <list>
 #include <memory>
 #include <unordered_map>
@@ -13,7 +11,7 @@
 
 #include "otp/node/process_info.h"
 #include "otp/util/ordered_table.h"
-#include "worker/child/child_strand.h"
+#include "worker/child/child_handoff.h"
 #include "worker/child/memberships.h"
 #include "worker/child/native_process.h"
 #include "worker/child/strand_reports.h"
@@ -52,7 +50,7 @@ struct NativeRuntime::Impl {
 inline constexpr Duration kDeferredCallIsOpen = std::chrono::seconds(60);
 inline constexpr std::size_t kMaxDeferredCalls = 10'000;
 
-class NativeChild : public MailboxProcess {
+class NativeChild : public MailboxProcess, private ChildHandoff::Child {
  public:
   // `then` runs in the process `asker`, once.
   NativeChild(NativeRuntime::Impl& runtime, NativeStart start, Term asker,
@@ -72,7 +70,7 @@ class NativeChild : public MailboxProcess {
   bool is_running() const override { return strand_ && strand_->mailbox().is_scheduled(); }
   Term dictionary() const override;
   // What it forwards has to arrive before the news that the handoff is over.
-  bool sends_alone() const override { return phase_ != Phase::forwarding; }
+  bool sends_alone() const override { return !is_forwarding(); }
   void set_congested(Congested) override;
   bool handles_system_messages() const override { return true; }
   void worker_ready(ProcessContext&) override;
@@ -80,19 +78,6 @@ class NativeChild : public MailboxProcess {
 
  private:
   friend class ServerFront;
-
-  // The phases after `running` are those of a handoff, in their order.
-  enum class Phase : std::uint8_t {
-    starting,
-    running,
-    flushing,
-    draining,
-    paused,
-    freezing,
-    frozen,
-    halted,
-    forwarding
-  };
 
   // While a migrate function may be calling the child.
   enum class Transfer : std::uint8_t {
@@ -105,24 +90,17 @@ class NativeChild : public MailboxProcess {
 
   static constexpr std::uint8_t kSuspension = Mailbox::suspended | Mailbox::suspend_asked;
 
-  void handle_control(ProcessContext&, const Term& from, const Term& request);
-  void handle_control_release(const Term& from, const Term& request);
-  bool has_open_calls(Instant now) const;
-  void handle_control_pause(ProcessContext&, const Term& from, const Term& patience_ms);
-  bool is_idle() const;
-  void check_drained(ProcessContext&);
-  void answer_asker(ProcessContext&, const Term& value);
-  void handle_hand_message(ProcessContext&, const Term& message);
-  void keep_waiting(ProcessContext&, Term message);
-  void freeze(const Term& from, bool with_state);
-  void unseal();
-  void handle_control_piece(ProcessContext&, const Term& from, const Term& request);
-  void handle_control_halt(ProcessContext&, const Term& from);
+  // `from` is [] unless the command is a call.
+  void handle_command(ProcessContext&, const Term& from, const Term& command);
+  void release(const Term& from, const Term& command);
+  void merge(ProcessContext&, const Term& from, const Term& state);
+  void answer_loader(ProcessContext&, const Term& value);
   void free_name(ProcessContext&, const Term& from);
-  void take_back_mailbox();
+  void pause(ProcessContext&, const Term& from, Duration patience);
   void resume(ProcessContext&);
-  void handle_control_forward(ProcessContext&, const Term& from, const Term& new_pid);
-  void begin_forwarding(ProcessContext&);
+  void check_drained(ProcessContext&);
+  bool has_open_calls(Instant now) const override;
+  void pass_names_to(ProcessContext&, const Term& successor) override;
   Term reason_after_forwarding(ProcessContext&);
 
   bool handle_stream_message(const Term& message);
@@ -133,14 +111,13 @@ class NativeChild : public MailboxProcess {
   void send_to_global(ProcessContext&, ChildAction&& action);
   void look_up_global(ProcessContext&);
 
-  void enqueue(ProcessContext&, Term&& message);
+  void enqueue(ProcessContext&, Term&& message) override;
   void handle_system(ProcessContext&, const Term& message);
   void handle_sys_terminate(ProcessContext&, const Term& from, const Term& reason);
   void resume_proxy(ProcessContext&, const std::function<void()>& then) const;
   void handle_down(ProcessContext&, const Term& message);
   void deliver(ProcessContext&, Term&& message);
-  void forward(ProcessContext&, const Term& message);
-  void refuse(ProcessContext&, const Term& message);
+  void refuse(ProcessContext&, const Term& message) override;
 
   void dispatch(ProcessContext&, ChildAction&);
   void perform(ProcessContext&, const child_action::Erpc&);
@@ -168,11 +145,8 @@ class NativeChild : public MailboxProcess {
   void perform(ProcessContext&, const child_action::StateTooLarge&);
   void perform(ProcessContext&, const child_action::End&);
   CallContinuation answering(RequestId);
-  // Returns true if somebody waits for the state that this freeze has taken.
-  bool finish_freeze(ProcessContext&, PauseStep);
-  PauseStep next_step();
   void answer_start(ProcessContext&, NativeStartResult result);
-  void finish_end(ProcessContext&);
+  void finish_end(ProcessContext&) override;
   void tell_stub_of_end(ProcessContext&, const Term& reason, bool code_still_runs) const;
   std::string describe() const { return log_prefix(*strand_); }
 
@@ -182,24 +156,14 @@ class NativeChild : public MailboxProcess {
     Term asker;
     NativeStartContinuation then;
   };
-  // From its pause until it stays or messages are forwarded.
-  struct Handing {
-    Term way_in;               // the pid by which migrate/3 gets at the child
-    std::deque<Term> waiting;  // what came for it otherwise
-    std::size_t bytes = 0;     // of that
-    bool was_idle = false;     // when it had handled the messages from before the pause
-  };
   // What few children need.
   struct Rare {
     Term timer_token;  // {timer_token, Number} is a timer's message; [] before the first timer
-    std::optional<Term> asker;       // who waits for the answer to the last control request
-    PauseStep step{};                // the last flush or freeze
+    std::optional<Term> loader;      // who waits until it has taken a state
     std::optional<Term> end_reason;  // what the strand ended with
-    Term new_pid;                    // where messages go, when forwarding
     Term stand_in;                   // a candidate's NameStandIn
-    std::size_t open_forwards = 0;   // and replies that wait for a checkpoint
-    std::int64_t number = 0;         // what epoch() gives, once it was asked for
-    bool forward_limit_reached = false;
+    std::size_t open_checkpoints = 0;
+    std::int64_t number = 0;               // what epoch() gives, once it was asked for
     OrderedTable<Term, Instant> deferred;  // calls without a reply, and until when each is open
     bool lost_track = false;               // there have been more of them than are kept
     std::unordered_map<RequestId, Term> timers;       // the node's references, by the child's
@@ -207,8 +171,9 @@ class NativeChild : public MailboxProcess {
     std::unordered_map<Term, Term> monitors_by_node;  // the child's references, by the node's
     Instant next_full_warning{};
     std::uint64_t dropped = 0;
-    std::unique_ptr<Handing> handing;
-    StatePieces pieces;  // of its own state while it is sealed, or of one that is arriving
+    std::unique_ptr<ChildHandoff> handoff;
+    PauseStep last_step{};
+    StatePieces pieces;  // of a state that is arriving
     std::unique_ptr<ServerFront> server;
     std::vector<ChildAction> unperformed;  // they wait while the port is full
     std::unordered_map<Term, Term> stream_monitors, streams_by_monitor;  // of the open streams
@@ -218,6 +183,10 @@ class NativeChild : public MailboxProcess {
     std::vector<RequestId> epoch_requests;
   };
   ServerFront* server() const { return rare_ ? rare_->server.get() : nullptr; }
+  ChildHandoff* handoff() const { return rare_ ? rare_->handoff.get() : nullptr; }
+  bool is_in(ChildHandoff::Phase phase) const { return handoff() && handoff()->phase() == phase; }
+  bool is_forwarding() const { return is_in(ChildHandoff::Phase::forwarding); }
+  bool just_runs() const { return !starting_ && !handoff(); }
   Rare& rare() {
     if (!rare_) rare_ = std::make_unique<Rare>();
     return *rare_;
@@ -228,7 +197,6 @@ class NativeChild : public MailboxProcess {
   std::shared_ptr<ChildStrand> strand_;
   std::unique_ptr<Rare> rare_;
   const Term parent_;
-  Phase phase_ = Phase::starting;
   bool began_ = false;          // its init answered ok
   bool sends_unasked_ = false;  // the action that is being performed does
   bool port_is_full_ = false;

@@ -36,8 +36,8 @@ class Janitor : public Process {
 };
 
 template <class... Arguments>
-Term control(NativeRuntime& runtime, const char* what, Arguments&&... arguments) {
-  return tuple(runtime.impl().control, atom(what), std::forward<Arguments>(arguments)...);
+Term control(NativeRuntime& runtime, NativeCommand what, Arguments&&... arguments) {
+  return command_term(runtime.impl().control, what, std::forward<Arguments>(arguments)...);
 }
 
 // For calls that the child answers by its end: `then` gets the reason.
@@ -55,10 +55,10 @@ CallContinuation replying(NativeContinuation then, const char* what) {
   };
 }
 
-void kill_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
-                 NativeStopContinuation then) {
+void kill_and_wait(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                   NativeStopContinuation then) {
   context.exit_signal(pid, atom("kill"));
-  context.call(pid, control(runtime, "wait"), {kForever}, when_ended(std::move(then)));
+  context.call(pid, control(runtime, NativeCommand::wait), {kForever}, when_ended(std::move(then)));
 }
 
 }  // namespace
@@ -178,20 +178,21 @@ void stop_native(ProcessContext& context, NativeRuntime& runtime, const Term& pi
                  NativeShutdown how, NativeStopContinuation then, const Term& reason) {
   context.unlink(pid);
   if (std::holds_alternative<NativeKill>(how))
-    return kill_native(context, runtime, pid, std::move(then));
+    return kill_and_wait(context, runtime, pid, std::move(then));
   const auto gone = [&runtime, pid, then = std::move(then)](ProcessContext& own,
                                                             CallResult result) {
     if (result.value.is_atom("timeout") && own.is_alive(pid))
-      return kill_native(own, runtime, pid, then);
+      return kill_and_wait(own, runtime, pid, then);
     then(own, result.value);
   };
-  context.call(pid, control(runtime, "stop", reason), {std::get<Duration>(how)}, gone);
+  context.call(pid, control(runtime, NativeCommand::stop, reason), {std::get<Duration>(how)}, gone);
 }
 
 void when_released(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
                    std::function<void(ProcessContext&)> then) {
   if (!runtime.stuck(pid)) return then(context);
-  context.call(runtime.impl().home->janitor, control(runtime, "released", pid), {kForever},
+  context.call(runtime.impl().home->janitor, control(runtime, NativeCommand::released, pid),
+               {kForever},
                [then = std::move(then)](ProcessContext& own, CallResult) { then(own); });
 }
 
@@ -199,90 +200,93 @@ void load_native(ProcessContext& context, NativeRuntime& runtime, const Term& pi
                  child_event::Release how, Duration timeout, CallContinuation then) {
   const Term state = how.state ? tuple(*std::move(how.state)) : Term();
   const Term kind = integer(static_cast<int>(how.kind));
-  context.call(pid, control(runtime, "release", state, kind, how.example), {timeout},
+  context.call(pid, control(runtime, NativeCommand::release, state, kind, how.example), {timeout},
                std::move(then));
 }
 
 void load_pieces(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Duration timeout,
                  CallContinuation then) {
   const Term kind = integer(static_cast<int>(child_event::Release::Kind::final));
-  context.call(pid, control(runtime, "release", atom(kInPieces), kind, Term()), {timeout},
-               std::move(then));
+  context.call(pid, control(runtime, NativeCommand::release, atom(kInPieces), kind, Term()),
+               {timeout}, std::move(then));
 }
 
 void await_load(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Duration timeout,
                 CallContinuation then) {
-  context.call(pid, control(runtime, "await_load"), {timeout}, std::move(then));
+  context.call(pid, control(runtime, NativeCommand::await_load), {timeout}, std::move(then));
 }
 
 // The child minds the time itself.
 void pause_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
                   Duration timeout, NativeContinuation then) {
   const auto patience = std::chrono::duration_cast<std::chrono::milliseconds>(timeout);
-  context.call(pid, control(runtime, "pause", integer(patience.count())), {kForever},
+  context.call(pid, control(runtime, NativeCommand::pause, integer(patience.count())), {kForever},
                replying(std::move(then), "it could not be paused"));
 }
 
 void resume_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid) {
-  context.send(pid, control(runtime, "resume"));
+  context.send(pid, control(runtime, NativeCommand::resume));
 }
 
 void expect_transfer(ProcessContext& context, NativeRuntime& runtime, const Term& pid) {
-  context.send(pid, control(runtime, "transfer"));
+  context.send(pid, control(runtime, NativeCommand::expect_transfer));
 }
 
 void is_native_idle(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
                     Duration timeout, NativeContinuation then) {
-  context.call(pid, control(runtime, "is_idle"), {timeout}, replying(std::move(then), "it ended"));
+  context.call(pid, control(runtime, NativeCommand::is_idle), {timeout},
+               replying(std::move(then), "it ended"));
 }
 
 void seal_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid, NativeSeal how,
                  Duration timeout, NativeContinuation then) {
-  context.call(pid, control(runtime, "seal", Term::boolean(how == NativeSeal::with_state)),
+  context.call(pid,
+               control(runtime, NativeCommand::seal, Term::boolean(how == NativeSeal::with_state)),
                {timeout}, replying(std::move(then), "save_state()"));
 }
 
 void unseal_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid) {
-  context.send(pid, control(runtime, "unseal"));
+  context.send(pid, control(runtime, NativeCommand::unseal));
 }
 
 void read_piece(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
                 std::size_t offset, Duration timeout, NativeContinuation then) {
-  context.call(pid, control(runtime, "read_piece", Term::unsigned_integer(offset)), {timeout},
-               replying(std::move(then), "its state could not be read"));
+  context.call(pid, control(runtime, NativeCommand::read_piece, Term::unsigned_integer(offset)),
+               {timeout}, replying(std::move(then), "its state could not be read"));
 }
 
 void write_piece(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
                  std::size_t offset, std::size_t total, const Term& bytes, Duration timeout,
                  NativeContinuation then) {
   context.call(pid,
-               control(runtime, "write_piece", Term::unsigned_integer(offset),
+               control(runtime, NativeCommand::write_piece, Term::unsigned_integer(offset),
                        Term::unsigned_integer(total), bytes),
                {timeout}, replying(std::move(then), "the new instance took no state"));
 }
 
 void conflict_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Term state,
                      Duration timeout, NativeContinuation then) {
-  context.call(pid, control(runtime, "conflict", std::move(state)), {timeout},
+  context.call(pid, control(runtime, NativeCommand::conflict, std::move(state)), {timeout},
                replying(std::move(then), "conflict()"));
 }
 
 void halt_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Duration timeout,
                  ProcessWork then) {
-  context.call(pid, control(runtime, "halt"), {timeout},
+  context.call(pid, control(runtime, NativeCommand::halt), {timeout},
                [then = std::move(then)](ProcessContext& own, const CallResult&) { then(own); });
 }
 
 void free_native_name(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
                       Duration timeout, CallContinuation then) {
-  context.call(pid, control(runtime, "free_name"), {timeout}, std::move(then));
+  context.call(pid, control(runtime, NativeCommand::free_name), {timeout}, std::move(then));
 }
 
 void forward_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
                     const Term& new_pid, ProcessWork forwarded, NativeStopContinuation ended) {
   context.unlink(pid);
-  context.call(pid, control(runtime, "wait"), {kForever}, when_ended(std::move(ended)));
-  context.call(pid, control(runtime, "forward", new_pid), {kForever},
+  context.call(pid, control(runtime, NativeCommand::wait), {kForever},
+               when_ended(std::move(ended)));
+  context.call(pid, control(runtime, NativeCommand::forward, new_pid), {kForever},
                [forwarded = std::move(forwarded)](ProcessContext& own, const CallResult&) {
                  forwarded(own);
                });

@@ -183,6 +183,10 @@ using NativeStopContinuation = std::function<void(ProcessContext&, Term reason)>
 void stop_native(ProcessContext&, NativeRuntime&, const Term& pid, NativeShutdown,
                  NativeStopContinuation then, const Term& reason = atom("shutdown"));
 
+inline void kill_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid) {
+  stop_native(context, runtime, pid, NativeKill{}, [](ProcessContext&, const Term&) {});
+}
+
 // `then` runs as soon as the code of the ended child `pid` has returned.
 void when_released(ProcessContext&, NativeRuntime&, const Term& pid,
                    std::function<void(ProcessContext&)> then);

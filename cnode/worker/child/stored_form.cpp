@@ -10,7 +10,6 @@
 
 #include "supervisorring/elixir_types.h"
 #include "worker/child/child_strand.h"
-#include "worker/server/takeover.h"
 
 namespace supervisorring::detail {
 namespace {
@@ -100,7 +99,7 @@ std::optional<FieldLoss> find_loss_in_map(const Term& stored, const Term& encode
     std::optional<FieldLoss> loss;
     if (again == nullptr)
       loss = {"", key.is_atom("__struct__") ? "it would be dropped: declare the type with SR_STRUCT"
-                                            : std::string(takeover::kLacksField)};
+                                            : "it would be dropped, since the C++ type lacks it"};
     else if (key.is_atom("microsecond") && has_time_precision(stored) && in_list == InList::no &&
              value.is_tuple(2) && again->is_tuple(2))
       loss = find_loss(value[0], (*again)[0], in_list);

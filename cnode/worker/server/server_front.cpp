@@ -67,7 +67,7 @@ void ServerFront::log_dropped_casts(ProcessContext& context, std::int64_t held) 
 bool ServerFront::handle_at_once(ProcessContext& context, const Term& message) {
   if (message.is_tagged("$gen_call", 3)) return answer_at_once(context, message[1], message[2]);
   if (message.is_tagged("$server_reminder", 2)) {
-    if (child_.phase_ != NativeChild::Phase::forwarding) reminded(context, message[1]);
+    if (!child_.is_forwarding()) reminded(context, message[1]);
     return true;
   }
 

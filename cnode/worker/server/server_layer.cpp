@@ -72,6 +72,8 @@ bool is_same_state(const TermOrSnapshot& a, const TermOrSnapshot& b) {
   return first.version == second.version && first.bytes == second.bytes;
 }
 
+constexpr std::string_view kSavesNothing = "the C++ class saves no state";
+
 [[noreturn]] void refuse_state(std::string_view text) {
   throw GenServer::Exit{tuple(atom("bad_state"), binary(text))};
 }
@@ -172,7 +174,7 @@ void ServerLayer::load(GenServer& worker, const ServerRecord& record) {
   worker.load_state(has_version ? with_version(state, version) : state);
   if (record.is_takeover() && !takeover::is_empty_state(state) &&
       saves_nothing(worker, initial.has_value()))
-    refuse_state(takeover::kSavesNothing);
+    refuse_state(kSavesNothing);
 }
 
 ServerLayer::Used ServerLayer::check_example(GenServer& worker, const ServerRecord& example) {
@@ -180,7 +182,7 @@ ServerLayer::Used ServerLayer::check_example(GenServer& worker, const ServerReco
   const std::optional<Term> initial = worker.save_state();
   if (!initial) {
     worker.load_state(state);
-    if (saves_nothing(worker, false)) refuse_state(takeover::kSavesNothing);
+    if (saves_nothing(worker, false)) refuse_state(kSavesNothing);
     return Used::yes;
   }
 
@@ -189,8 +191,8 @@ ServerLayer::Used ServerLayer::check_example(GenServer& worker, const ServerReco
   if (version == nullptr || *version != example.version() || !state.is_map()) return Used::no;
   for (const auto& [key, value] : state.pairs())
     if (!key.is_atom("__struct__") && initial->find(key) == nullptr)
-      refuse_state(key.as_text().value_or(to_text(key)) + ": " +
-                   std::string(takeover::kLacksField));
+      refuse_state(key.as_text().value_or(to_text(key)) +
+                   ": it would be dropped, since the C++ type lacks it");
   return Used::no;
 }
 

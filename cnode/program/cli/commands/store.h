@@ -11,7 +11,8 @@ namespace supervisorring::commands {
 
 inline Action add_backup(CLI::App& command) {
   const auto options = with_admin_flags<BackupOptions>(command);
-  command.add_flag("--strict", "fail if the backup is empty or possibly stale (the default)");
+  command.add_flag("--strict", options->strict,
+                   "fail if the backup is empty or possibly stale (the default)");
   command.add_flag_callback(
       "--no-strict", [options] { options->strict = false; }, "write it anyway");
   command

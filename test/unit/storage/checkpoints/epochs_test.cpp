@@ -56,19 +56,14 @@ class TwoClusters {
     return cluster.ask(from, id, atom("epoch")).value_or(integer(0)).to_int64();
   }
   void meet() { cluster.add_to_ring(younger.front(), older.front()); }
-  // Tells whether that member still serves the younger cluster.
-  bool is_apart(const std::string& name) const {
-    const auto has_yielded = [&](const auto& line) {
-      return line.node == name && line.text.find("which is older:") != std::string::npos;
-    };
-    return name != older.front() && std::ranges::none_of(cluster.network().logs(), has_yielded);
+  // Tells whether that member belongs to the younger cluster. One that has yielded goes on there if
+  // the older one stops serving meanwhile.
+  bool is_apart(const std::string& name) {
+    const auto id = [this](const auto& of) { return cluster.rpc(of, "status", {}).at("cluster"); };
+    return id(name) != id(older.front());
   }
   bool have_merged() {
-    const auto id = [this](const auto& name) {
-      return cluster.rpc(name, "status", {}).at("cluster");
-    };
-    return std::ranges::all_of(younger,
-                               [&](const auto& name) { return id(name) == id(older.front()); });
+    return std::ranges::none_of(younger, [this](const auto& name) { return is_apart(name); });
   }
 
   const std::vector<std::string> older{"o1@h1"};

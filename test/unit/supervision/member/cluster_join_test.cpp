@@ -12,24 +12,22 @@ class JoinGuardOverErpc : public SupCluster {
   // It executes the verbs of a handoff by saying that they are done.
   struct Beam : Host, HostFactory {
     struct Children : ChildHost {
-      Children(LocalSup& local, Beam& of, std::shared_ptr<SupervisorState> state)
-          : ChildHost(local), beam(of), sup(std::move(state)) {}
-      void instruct(const Term&, const Term& ticket, const Term& verb) override {
+      Children(Beam& of, SupervisorState& state) : beam(of), sup(&state) {}
+      void instruct(const handoff::Ticket& ticket, const Term& verb) override {
         if (!verb.is_tuple()) return;
         const Term result = atom(verb[0].is_atom("adopt") ? "adopted" : "retired");
         beam.answers.push_back([sup = sup, ticket, result](ProcessContext& context) {
           sup->local_box.put(context, [=](ProcessContext& own) {
-            sup->local_process->instances().host_done(own, ticket, result);
+            sup->local_process->handoffs().gate_done(own, ticket, result);
           });
         });
       }
       Beam& beam;
-      const std::shared_ptr<SupervisorState> sup;
+      SupervisorState* const sup;
     };
     MemberKind kind() const override { return says; }
-    std::unique_ptr<ChildHost> children_of(LocalSup& local, const WorkerRegistry&,
-                                           std::shared_ptr<SupervisorState> sup) override {
-      return std::make_unique<Children>(local, *this, std::move(sup));
+    std::unique_ptr<ChildHost> children_of(LocalSup&, SupervisorState& sup) override {
+      return std::make_unique<Children>(*this, sup);
     }
     MemberKind says = MemberKind::beam;
     std::vector<ProcessWork> answers;

@@ -241,31 +241,16 @@ TEST_F(PortTakeoverTest, TheOrderOfTheTableIsThePredecessors) {
   EXPECT_EQ(order("exit_child")[2], pid(100)) << "a was after b";
 }
 
-TEST_F(PortTakeoverTest, AChangeSentToAnotherMemberIsAnsweredOnce) {
-  keep_sets({"b@h", "o@h"});
-  keep(T("{sent, r1}"), atom("o@h"));
+TEST_F(PortTakeoverTest, AStartThatThePredecessorHasSentIsARepeat) {
+  keep(T("{sent, r1}"), Term());
   supervisor(list({}));
   begin();
   clear();
   input("{request, r1, start_child, [s, '$1']}", spec("x"));
-  const Term call = order("call");
-  EXPECT_EQ(call[2], T("{s, o@h}"));
-  input("{called, '$1', {ok, {error, {already_started, '$2'}}}}", call[1], remote(44));
-  const Term answer = T("{answer, r1, {again, {error, {already_started, '$1'}}}}", remote(44));
-  EXPECT_TRUE(together(answer, T("{unkeep, {sent, r1}}"))) << text();
-}
-
-TEST_F(PortTakeoverTest, AChangeWhoseMemberIsLostIsRepeatedAtTheNextOwner) {
-  keep(T("{sent, r1}"), atom("o@h"));
-  supervisor(list({running("a", 100)}));
-  begin();
-  clear();
-  input("{request, r1, terminate_child, [s, x]}");
-  input("{called, '$1', {error, noconnection}}", order("call")[1]);
-  EXPECT_TRUE(ordered("{keep, {sent, r1}, []}")) << text();
-  EXPECT_TRUE(orders("answer").empty()) << text();
-  advance(std::chrono::milliseconds(50));
-  EXPECT_TRUE(together(T("{answer, r1, {again, ok}}"), T("{unkeep, {sent, r1}}"))) << text();
+  const Term start = order("start_child");
+  input("{child_started, s, '$1', {ok, '$2'}}", start[2], pid(44));
+  EXPECT_TRUE(together(T("{answer, r1, {again, {ok, '$1'}}}", pid(44)), T("{unkeep, {sent, r1}}")))
+      << text();
 }
 
 TEST_F(PortTakeoverTest, AChangeThatALostMemberMayHaveMadeStaysInDoubt) {

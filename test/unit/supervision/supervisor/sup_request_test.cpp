@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "sup_cluster.h"
 #include "supervision/supervisor/open_calls.h"
 
 namespace supervisorring {
@@ -31,13 +32,22 @@ TEST(SupRequestParsing, AMalformedRequestStaysOnThisMember) {
   EXPECT_EQ(SupRequest::parse(integer(1)).kind, SupRequest::Kind::other);
 }
 
-TEST(SupOpenCalls, ACallIsAnsweredOnce) {
-  OpenCalls calls;
-  const CallId call = calls.open(asked_by::Process{tuple(atom("pid"), atom("tag"))});
+using SupOpenCalls = SupCluster;
+
+TEST_F(SupOpenCalls, ACallIsAnsweredOnce) {
+  SupervisorState sup{{atom("s"), LocalDefinition{}}, atom("s")};
+  OpenCalls calls(sup);
+  int answers = 0;
+  const CallId call =
+      calls.open(asked_by::Code{[&](ProcessContext&, const Term&) { ++answers; }, atom("tag")});
   EXPECT_EQ(calls.tag_of(call), atom("tag"));
-  EXPECT_FALSE(calls.close(calls.unawaited()));
-  EXPECT_TRUE(calls.close(call));
-  EXPECT_FALSE(calls.close(call));
+
+  add("a@h");
+  net.run("a@h", [&](ProcessContext& context) {
+    for (const CallId each : {call + 1, call, call}) calls.close(context, {each, atom("ok")});
+  });
+  EXPECT_EQ(answers, 1);
+  EXPECT_EQ(calls.tag_of(call), atom("none"));
 }
 
 }  // namespace

@@ -50,6 +50,8 @@ add_test(NAME ringsim_lost_voter COMMAND ringsim
   --seed 4791518 --nodes 6 --legacy 0 --beams 0 --steps 40 --class stateful --policy quorum)
 # A member was ready before it was in a view, and the loss of the next disk stalled the ring.
 add_test(NAME ringsim_ready_without_a_view COMMAND ringsim --class servers --seed 5000028)
+add_test(NAME ringsim_proxies
+         COMMAND ringsim --class servers --beams 2 --cpp-beside-beams --seeds 4)
 # A server on a BEAM is killed because its passivation is late.
 add_test(NAME ringsim_late_passivation COMMAND ringsim --class deploys --seed 7400843)
 # A restarted BEAM member used the ids of its earlier requests again, and lost a message.

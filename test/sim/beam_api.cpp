@@ -150,14 +150,6 @@ void start_child_by_owner(ProcessContext& context, std::vector<Term> arguments, 
   });
 }
 
-void delete_and_forget(ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
-  const Term given = Term::list(std::move(arguments));
-  Shim::request(context, "delete_child", given, [=](ProcessContext& own, const Term& answer) {
-    if (answer[1].is_atom("ok")) Shim::request(own, "forget_child", given, passing_to(done));
-    else passing_to(done)(own, answer);
-  });
-}
-
 }  // namespace
 
 void define_beam_api(Node& node, const ShimPtr& shim) {
@@ -168,7 +160,8 @@ void define_beam_api(Node& node, const ShimPtr& shim) {
                                     {"cluster", 1u},
                                     {"whereis", 2u},
                                     {"definition", 1u},
-                                    {"terminate_child", 2u}})
+                                    {"terminate_child", 2u},
+                                    {"delete_child", 2u}})
     node.define_function(
         "supervisorring", name, arity,
         [name = name](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
@@ -176,7 +169,6 @@ void define_beam_api(Node& node, const ShimPtr& shim) {
                         passing_to(std::move(done)));
         });
   node.define_function("supervisorring", "start_child", 2, start_child_by_owner);
-  node.define_function("supervisorring", "delete_child", 2, delete_and_forget);
   node.define_function(
       "supervisorring", "call", 4,
       [shim](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
@@ -187,6 +179,12 @@ void define_beam_api(Node& node, const ShimPtr& shim) {
       [](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
         done(Term::binary(external_form(arguments[0], HashFormat::minor_version_1)));
       });
+  if (shim->config.add_class)
+    for (const auto& [module, function, arity] :
+         {std::tuple{"supervisorring_module_check", "runs_module", 1u},
+          {"supervisorring_transfer", "may_migrate", 2u}})
+      node.define_function(module, function, arity,
+                           [](auto&, const auto&, const RpcDone& done) { done(atom("false")); });
   if (shim->config.is_on_demand()) return;
   node.define_function("supervisorring_transfer", "process_may_migrate", 2,
                        [shim](ProcessContext&, const std::vector<Term>&, const RpcDone& done) {

@@ -88,7 +88,7 @@ class BeamGuard : public Process {
 
   void finish(ProcessContext& context, const Term& pid) const {
     const auto row = shim_->rows.find(pid);
-    if (row != shim_->rows.end() && row->second.role.is_atom("retired")) {
+    if (row != shim_->rows.end() && row->second.role.is_atom("retired") && !row->second.is_proxy) {
       shim_->rows.erase(row);
       context.exit_signal(pid, atom("shutdown"));
     }

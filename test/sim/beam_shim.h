@@ -20,6 +20,7 @@ struct ChildRow {
   Term request = atom("none"), place = integer(0);
   State state = State::starting;
   Term reason = {};
+  bool is_proxy = false;
 };
 
 struct Shim {
@@ -62,6 +63,9 @@ using ShimPtr = std::shared_ptr<Shim>;
 // beam_counter.cpp and beam_server.cpp. Each is a BeamChild.
 std::unique_ptr<Process> new_beam_counter(ShimPtr, const Term& id);
 std::unique_ptr<Process> new_beam_server(ShimPtr, const Term& id);
+
+// beam_proxy.cpp. It takes {end_proxy, Reason}.
+std::unique_ptr<Process> new_beam_proxy(ShimPtr);
 
 // beam_gate.cpp. Besides what callers send, it takes {execute, Id, Command, Verb},
 // {members_gone, Nodes} and program_gone.

@@ -7,6 +7,7 @@
 //                                        else these follow from the seed
 //     [--policy keep-all|quorum|unset]   what members do in a partition
 //     [--split]                          great clusters are split in two as well
+//     [--cpp-beside-beams]               BEAM members run their servers on demand as classes
 //     [--twice] [--trace] [--jobs J]     compare two runs; show all; so many lives at once
 //   ringsim --membership [--kills K] [--cut C] [--loss L]
 //                                        membership cores alone (sim_membership.h)
@@ -48,7 +49,7 @@ struct Options {
   std::size_t jobs = 1;
   std::optional<std::uint64_t> kills, cut, loss;  // of --membership
   bool split = false, fresh = false, twice = false, trace = false, membership = false;
-  bool serverring = false;
+  bool serverring = false, cpp_beside_beams = false;
   std::size_t recoveries = 0, samples = 0;
   std::optional<RecoverySteps> recovery;
 };
@@ -78,7 +79,7 @@ std::string text(const char* format, Values... values) {
       "calm|killed|wild|stateful|parted|servers|deploys|mixed|bank|bank-without-receipts|durable"
       "|lasting|disasters] "
       "[--policy keep-all|quorum|unset] [--split] "
-      "[--fresh] "
+      "[--cpp-beside-beams] [--fresh] "
       "[--twice] "
       "[--jobs J] [--trace] [--membership [--kills K] [--cut C] [--loss L]] [--serverring] "
       "[--recoveries DEPTH [--samples N]] [--recovery STEPS] [--convergence N,N,... [--plot "
@@ -108,6 +109,7 @@ Options read(int count, char** arguments) {
     else if (word == "--policy") options.policy = value();
     else if (word == "--split") options.split = true;
     else if (word == "--fresh") options.fresh = true;
+    else if (word == "--cpp-beside-beams") options.cpp_beside_beams = true;
     else if (word == "--twice") options.twice = true;
     else if (word == "--trace") options.trace = true;
     else if (word == "--jobs") options.jobs = number();
@@ -162,6 +164,7 @@ const char* kind_of(const ScenarioOptions& scenario) {
 // Chooses the kinds of members and children, and the policy where `options` names none.
 void vary(ScenarioOptions& scenario, const Options& options) {
   if (scenario.legacy > 0 || scenario.formed) return;
+  scenario.beams_have_classes = options.cpp_beside_beams;
   Random random(scenario.seed);
   const auto some = 1 + static_cast<int>(random.below(static_cast<std::uint64_t>(scenario.nodes)));
   const bool mixed = random.percent(50), quorum = random.percent(scenario.stateful ? 50 : 25);
@@ -296,7 +299,8 @@ Life life_of(std::uint64_t seed, const Options& options) {
                scenario.is_unset ? "unset"
                : scenario.quorum ? "quorum"
                                  : "keep-all",
-               scenario.formed && scenario.split ? " --split" : ""),
+               scenario.formed && scenario.split ? " --split" : "") +
+              (options.cpp_beside_beams ? " --cpp-beside-beams" : ""),
           scenario};
 }
 

@@ -51,6 +51,7 @@ SimClusterOptions cluster_options(const ScenarioOptions& life) {
   options.max_paused = life.max_paused;
   if (life.servers) {
     options.children = 0;
+    options.beams_have_classes = life.beams_have_classes;
     options.bank = life.bank;
     options.has_rows = life.has_rows;
     options.has_large_states = options.journals;

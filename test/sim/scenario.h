@@ -82,6 +82,7 @@ struct ScenarioOptions {
   bool is_unset = false;   // Members have no setting. REQUIRES: `servers`, `quorum` and `sync`
   // As in SimClusterOptions.
   bool saves = false, registered = true, stop_first = false, migrates = true;
+  bool beams_have_classes = false;  // as in SimClusterOptions
   bool states_on_disk = false;
   std::optional<std::size_t> max_paused;
   std::optional<std::chrono::milliseconds> passivate_after;  // of `servers`

@@ -39,6 +39,7 @@ struct PortProgram {
   InlineWorkerPool pool;
   WorkerRegistry registry;
   NativeRuntime runtime{pool};
+  Time time;                                 // for the classes
   std::unique_ptr<Composition> composition;  // outlives the node's processes
   std::unique_ptr<Node> node;
   std::vector<Term> gathered;               // inputs that it has not read yet
@@ -88,6 +89,10 @@ class BeamPort : public Process {
   void handle_for_program(ProcessContext& context, const Term& message) {
     if (message.is_tagged("kill_program", 2))
       return kill_program(context, Duration(message[1].to_int64()));
+    if (message.is_tagged("of_proxy", 3)) {
+      if (message[1] == integer(shim_->generation)) input(context, message[2]);
+      return;
+    }
     if (message.is_tagged("DOWN", 5)) {
       if (const auto monitor = program_->monitors.extract(message[1]))
         input(context, tuple(atom("down"), monitor.mapped(), message[3], message[4]));
@@ -165,6 +170,8 @@ class BeamPort : public Process {
     node.creation = 0x40000000u | (static_cast<std::uint32_t>(node.seed) >> 2);
     node.beam_connected = attach->connected;
     program_ = std::make_unique<PortProgram>();
+    program_->runtime.set_clock([program = program_.get()] { return program->time; });
+    if (shim_->config.add_class) shim_->config.add_class(program_->registry);
     program_->node = std::make_unique<Node>(std::move(node), &program_->pool);
     program_->composition = std::make_unique<Composition>(*program_->node, program_->registry,
                                                           program_->runtime, std::move(config));
@@ -180,7 +187,8 @@ class BeamPort : public Process {
     context.cancel_timer(timer_);
     timer_at_.reset();
     context.send(atom(kBeamGateName), atom("program_gone"));
-    discard_if(context, [](const ChildRow& row) { return row.role.is_atom("candidate"); });
+    discard_if(context,
+               [](const ChildRow& row) { return row.role.is_atom("candidate") || row.is_proxy; });
     context.send_after(down, context.self(), atom("start_program"));
   }
 
@@ -217,6 +225,8 @@ class BeamPort : public Process {
   // ---- orders --------------------------------------------------------------------------------
 
   void take_effects(ProcessContext& context) {
+    program_->time = context.time();
+    while (program_->pool.run()) program_->node->workers_ready(context.time());
     if (const auto broken = program_->composition->check_invariants())
       context.log(LogLevel::error, std::string(*broken));
     for (Effect& effect : program_->node->take_effects()) {
@@ -310,6 +320,12 @@ class BeamPort : public Process {
     using State = ChildRow::State;
     if (what == "start_child") {
       start_child(context, {order[3], order[4], order[2], atom("holder"), order[5], order[6]});
+    } else if (what == "start_proxy") {
+      start_proxy(context, {order[3], Term(), order[2], atom("holder"), order[5], order[6]});
+    } else if (what == "start_candidate" && order[4].is_atom("proxy")) {
+      start_proxy(context, {order[3], Term(), order[2], atom("candidate")});
+    } else if (what == "end_proxy") {
+      context.send(order[1], tuple(order[0], order[2]));
     } else if (what == "start_candidate") {
       start_child(context, {order[3], order[5], order[2], atom("candidate")});
     } else if (what == "discard") {
@@ -342,6 +358,11 @@ class BeamPort : public Process {
     const auto make = shim_->config.is_on_demand() ? new_beam_server : new_beam_counter;
     const Term pid = *context.spawn(make(shim_, row.id), {});
     shim_->rows.emplace(pid, std::move(row));
+  }
+
+  void start_proxy(ProcessContext& context, ChildRow row) {
+    row.is_proxy = true;
+    shim_->rows.emplace(*context.spawn(new_beam_proxy(shim_), {}), std::move(row));
   }
 
   void discard_if(ProcessContext& context, const std::function<bool(const ChildRow&)>& unwanted) {

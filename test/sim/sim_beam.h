@@ -3,7 +3,8 @@
 // A plain simulated node stands for the BEAM. One of its processes owns the program, and exchanges
 // orders and inputs with it as docs/internals/protocol.md says. Others are the relays, the gate and
 // the counters. A stall of the node therefore stops both. The model has no location cache, no casts
-// by id, no C++ children beside the BEAM, and no restart of a supervisor.
+// by id, and no restart of a supervisor. C++ servers run in the port program itself, and not in a
+// worker process.
 #pragma once
 
 #include <functional>
@@ -25,6 +26,8 @@ struct BeamConfig {
   std::function<void()> on_data_left;
   // Called when it halts because its cluster is superseded. The next program starts at once.
   std::function<void()> on_superseded;
+  // If it is given, it registers the class of the servers on demand.
+  std::function<void(WorkerRegistry&)> add_class = {};
 
   bool is_on_demand() const { return flags.is_map() && flags.find("on_demand") != nullptr; }
 };

@@ -339,11 +339,15 @@ void SimCluster::start_beam(const std::string& name, const std::vector<std::stri
   Member& member = add_member(name);
   member.is_beam = true;
   const Term init = specs()[1];
+  const auto add_class = [home = member.counters](WorkerRegistry& registry) {
+    registry.add("counter", [home] { return std::make_unique<Counter>(home); });
+  };
   make_beam(net_.add_node(name),
             {atom(kSupervisor), atom("my_sup"), init[0], init[1], options_.migrates,
              member.counters, [this, name, join] { return configure(name, join); },
              [this, name] { left_data_.insert(name); },
-             [this, name] { for_disks_of(name, &SlowDisk::crash); }});
+             [this, name] { for_disks_of(name, &SlowDisk::crash); },
+             options_.beams_have_classes ? std::function(add_class) : nullptr});
   net_.start(name);
 }
 

@@ -62,7 +62,8 @@ struct SimClusterOptions {
   bool has_spare = false;         // C nodes also run a supervisor without children.
   // Members are in production and have no setting, so `partitions` is what a bootstrap gives them.
   bool is_unset = false;
-  bool has_conflict = true;  // The C++ counters merge their states.
+  bool has_conflict = true;         // The C++ counters merge their states.
+  bool beams_have_classes = false;  // Their servers on demand are C++ objects too.
 };
 
 inline constexpr const char* kSupervisor = "counters";

@@ -439,6 +439,8 @@ BrokenInvariant Composition::check_invariants() const {
     if (sup->local_process == nullptr) continue;
     if (const auto broken = sup->local_process->parts().table.check_invariants(*sup->local))
       return broken;
+    if (const auto broken = sup->manager ? sup->manager->check_invariants() : std::nullopt)
+      return broken;
   }
   return all.views.core() != nullptr ? all.views.core()->check_invariants() : std::nullopt;
 }

@@ -442,7 +442,7 @@ void ChildHandoffs::admit(const handoff::Target::Offered& offered) {
   if (current_owner(parts_.members, child) != self()) return admit_as_fallback(offered);
 
   child.owner = parts_.children.name(self());
-  child.seen_here = true;
+  child.take_turn();
   if (parts_.holders.are_recorded()) parts_.holders.add(offered.source, id);
   const auto view = local()->find(id);
   if (activity(id) != ChildActivity::idle) return in_.refuse(offered, atom("busy"));

@@ -307,22 +307,21 @@ void ChildManager::place_here(const Term& id, KnownChild& child,
   const auto view = may_be_there ? local()->find(id) : std::nullopt;
   child.in_table = view.has_value();
   if (view) {
-    child.seen_here = true;
+    child.take_turn();
     if (child.is_redefined && !retries_.find(id)) handoffs_.schedule().review(id);
     if (view->state == Supervisor::ChildState::down && ring_change) starts_.queue(id);
     return;
   }
   // Ended for good, or deleted: a later ring change starts it again
-  if (!ring_change && child.seen_here) return;
-  const bool never_ran_here = owner_before == members_.self() && !child.seen_here;
-  child.seen_here = true;
+  if (!ring_change && child.turn != StartTurn::due) return;
+  const bool never_ran_here = owner_before == members_.self() && child.turn == StartTurn::due;
+  child.take_turn();
   starts_.ask_or_queue(id, never_ran_here ? std::nullopt : owner_before, now);
 }
 
 void ChildManager::place_elsewhere(const Term& id, KnownChild& child, Instant now) {
   child.in_table = true;
-  child.seen_here = false;
-  child.queued_to_start = false;
+  child.turn = StartTurn::due;
   holders_.asks().erase(id);
   starts_.stop_awaiting(id);
   const bool over = names_.is_over(id, child);
@@ -518,7 +517,7 @@ void ChildManager::deleted_elsewhere(const Term& id, Instant now) {
   KnownChild* const child = children_.find(id);
   if (!child || !child->wanted || children_.is_busy(id) || starts_.is_starting(id)) return;
   names_.deleted(id, now);
-  child->seen_here = true;
+  child->take_turn();
 }
 
 // Whoever asks owns the child and is ready for it: a move that waits for its next try begins now.
@@ -532,7 +531,7 @@ void ChildManager::handle_ask(const Term& node, const PeerAsk& ask, Instant now)
     const bool went = to == members_.self() || (to.is_atom() && to != node && members_.is_up(to));
     const bool here = went || children_.is_busy(id) || open_.contains(id) ||
                       starts_.is_starting(id) ||
-                      (child && child->queued_to_start && holders_.are_inferred());
+                      (child && child->is_queued() && holders_.are_inferred());
     (here ? answer.here : answer.not_here).push_back(id);
     const Retries::Retry* const retry = retries_.find(id);
     if (!retry || !retry->last.when_asked || !child || !child->is_owned_by(node) ||
@@ -578,7 +577,7 @@ void ChildManager::place_after(const handoff::Outcome& outcome, Instant now) {
   if (!child->wanted && !children_.is_busy(id)) {
     if (!open_.contains(id)) children_.forget(id);
   } else if (children_.is_ours(child) && !children_.view(id)) {
-    child->seen_here = true;
+    child->take_turn();
     starts_.ask_or_queue(id, outcome.failure ? members_.self() : outcome.target, now);
   } else if (is_local && child->owner && !children_.is_ours(child) && !retries_.find(id)) {
     place_elsewhere(id, *child, now);
@@ -611,7 +610,7 @@ void ChildManager::stopped(const Term& id, Instant now) {
   if (KnownChild* const child = children_.find(id); child && !child->wanted) {
     if (!open_.contains(id)) children_.forget(id);
   } else if (child) {
-    child->seen_here = false;
+    if (!child->is_queued()) child->turn = StartTurn::due;
     child->in_table = true;
     if (!status_.stands_down) place(id, *child, now, false);
   }
@@ -643,7 +642,7 @@ bool ChildManager::nobody_takes(Instant now) const {
   local()->for_each([&](const Supervisor::View& view) {
     if (view.state == Supervisor::ChildState::down) return;
     const KnownChild* const child = children_.find(view.spec.id);
-    if (child && !child->has_position) return;  // it has no owner at all
+    if (child && !child->has_position()) return;  // it has no owner at all
     const Retries::Retry* const retry = retries_.find(view.spec.id);
     hopeless = hopeless && retry && retry->last.hopeless && now - retry->since >= kLastTries / 2;
   });

@@ -142,6 +142,7 @@ class ChildManager {
   std::optional<Instant> next_timeout() const;
 
   // ---- looking ----------------------------------------------------------------------------------
+  BrokenInvariant check_invariants() const { return starts_.check_invariants(); }
   // Leaving: nothing runs here any more that another member could have.
   bool drained() const;
   // Leaving: no member has been there to take what still runs here, for kLastTries.

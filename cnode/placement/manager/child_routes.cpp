@@ -86,7 +86,7 @@ Route ChildRoutes::route_by_records(const Term& id, Need need, Instant now) cons
       (need == Need::end || need == Need::entry || now - retry->since < kClaimsRunOut))
     return wait;
   const bool is_due =
-      parts_.starts.is_starting(id) || (child && child->queued_to_start && child->wanted);
+      parts_.starts.is_starting(id) || (child && child->is_queued() && child->wanted);
   return (is_due && !looks) || unplaced ? wait : here;
 }
 
@@ -107,7 +107,7 @@ bool ChildRoutes::is_gone_for_good(const Term& id) const {
   if (parts_.endings.is_deposed(id) || (retry && retry->last.cause != Failure::Cause::child))
     return false;
   return !parts_.status.is_leaving && !parts_.members.nobody() && parts_.children.is_ours(child) &&
-         child->seen_here && !child->queued_to_start && !parts_.starts.is_starting(id) &&
+         child->turn == StartTurn::taken && !parts_.starts.is_starting(id) &&
          !parts_.starts.is_awaited(id) && !parts_.holders.asks().contains(id) &&
          !parts_.open.contains(id);
 }

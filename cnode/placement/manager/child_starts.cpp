@@ -15,8 +15,9 @@ constexpr Duration kIgnoreIsRetried = std::chrono::minutes(2);
 void ChildStarts::queue(const Term& id) {
   if (parts_.status.is_leaving) return;
   KnownChild* const child = parts_.children.find(id);
-  if (child != nullptr && !is_starting(id) && !std::exchange(child->queued_to_start, true))
-    queued_.push_back(id);
+  if (child == nullptr || is_starting(id) || child->is_queued()) return;
+  child->turn = StartTurn::queued;
+  queued_.push_back(id);
 }
 
 std::optional<Term> ChildStarts::pop() {
@@ -24,7 +25,9 @@ std::optional<Term> ChildStarts::pop() {
     Term id = std::move(queued_.front());
     queued_.pop_front();
     KnownChild* const child = parts_.children.find(id);
-    if (child != nullptr && std::exchange(child->queued_to_start, false)) return id;
+    if (child == nullptr || !child->is_queued()) continue;
+    child->turn = StartTurn::taken;
+    return id;
   }
   return std::nullopt;
 }
@@ -71,11 +74,11 @@ void ChildStarts::cancel(const Term& id) {
   // What was about to start and is not in the table leaves no trace there: the next change of the
   // ring starts it all the same.
   KnownChild* const child = parts_.children.find(id);
-  const bool was_queued = child && std::exchange(child->queued_to_start, false);
+  const bool was_queued =
+      child && std::exchange(child->turn, StartTurn::taken) == StartTurn::queued;
   const bool was_asked_for = parts_.holders.asks().erase(id),
              was_retried = parts_.retries.erase(id);
   if (was_queued || was_asked_for || was_retried) parts_.children.look_again(id);
-  if (child) child->seen_here = true;
 }
 
 void ChildStarts::forget_waiting() {
@@ -108,14 +111,14 @@ void ChildStarts::start(const Term& id, Instant now) {
     return;
   }
   if (parts_.status.awaits_list_until && !parts_.names.static_spec(id)) {
-    child->queued_to_start = true;
+    child->turn = StartTurn::queued;
     postponed_.push_back(id);
     return;
   }
 
   const SharedSpec spec = parts_.names.spec_of(id);
   if (!spec) {  // deleted; if it is added again, it is new here
-    child->seen_here = false;
+    child->turn = StartTurn::due;
     return;
   }
 
@@ -198,8 +201,16 @@ void ChildStarts::stop_trying(const Term& id) {
   parts_.retries.erase(id);
   KnownChild* const child = parts_.children.find(id);
   if (child == nullptr) return;
-  child->queued_to_start = false;
-  child->seen_here = child->in_table = true;
+  child->turn = StartTurn::taken;
+  child->in_table = true;
+}
+
+BrokenInvariant ChildStarts::check_invariants() const {
+  for (const Term& id : parts_.children.ids())
+    if (parts_.children.find(id)->is_queued() && std::ranges::count(queued_, id) == 0 &&
+        std::ranges::count(postponed_, id) == 0)
+      return "a child whose turn is `queued` is in the queue";
+  return parts_.children.check_invariants();
 }
 
 }  // namespace supervisorring

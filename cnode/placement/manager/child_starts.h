@@ -43,7 +43,7 @@ class ChildStarts {
   void set_limit(std::size_t most) { limit_ = most; }
   const std::size_t& limit() const { return limit_; }
 
-  // ---- queued. To withdraw a child, clear its `queued_to_start`. --------------------------------
+  // ---- queued. To withdraw a child, change its `turn`. ------------------------------------------
   void queue(const Term& id);
   void queue_all(const std::vector<Term>& ids);
   // Where holders are inferred, the other members are asked for the child first.
@@ -88,6 +88,7 @@ class ChildStarts {
   // These count from the start of the program. The durations include those of failed starts.
   std::uint64_t failure_count() const { return failure_count_; }
   const Durations& durations() const { return durations_; }
+  BrokenInvariant check_invariants() const;
 
  private:
   struct Start {

@@ -33,7 +33,7 @@ std::vector<Declarations::Held> Declarations::held_for_others(Instant now) const
   if (parts_.holders.others().empty()) return held;
   const auto add = [&](const Term& id) {
     const auto* const item = parts_.children.seen(id);
-    if (item == nullptr || !item->second.has_position || parts_.members.nobody()) return;
+    if (item == nullptr || !item->second.has_position() || parts_.members.nobody()) return;
     const Term owner = owner_on(*parts_.members.ring(), item->second);
     if (parts_.holders.others().contains(owner) && holds(id, now)) held.push_back({id, owner});
   };

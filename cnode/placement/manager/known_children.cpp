@@ -18,7 +18,7 @@ Term owner_on(const Ring& ring, const KnownChild& child) {
 }
 
 std::optional<Term> current_owner(const MembersView& members, const KnownChild& child) {
-  if (!child.has_position || members.nobody()) return std::nullopt;
+  if (!child.has_position() || members.nobody()) return std::nullopt;
   return owner_on(*members.ring(), child);
 }
 
@@ -55,13 +55,13 @@ KnownChild& KnownChildren::add(const SharedSpec& spec) {
   auto [it, fresh] = children_.try_emplace(spec->id);
   KnownChild& child = it->second;
   if (fresh) child.number = next_number_++;
-  const bool waits_for_node = spec->node_down == NodeDown::wait;
   const bool pinned_anew =
-      !fresh && (child.node() != spec->node || child.waits_for_node != waits_for_node);
+      !fresh &&
+      (child.node() != spec->node || child.waits_for_node() != (spec->node_down == NodeDown::wait));
   if (pinned_anew) unplace(it);
-  if (fresh || pinned_anew) child.keep(spec), child.waits_for_node = waits_for_node;
-  if (!child.has_position) put_on_ring(it);
-  if (fresh && !child.has_position)
+  if (fresh || pinned_anew) child.keep(spec);
+  if (!child.has_position()) put_on_ring(it);
+  if (fresh && !child.has_position())
     effects_.report(SupReport::Level::error, spec->id,
                     " has no owner: " + key_of(spec->id).error());
   if (pinned_anew && !spec->is_pinned()) effects_.add(MgrPinned{spec->id, std::nullopt});
@@ -71,12 +71,12 @@ KnownChild& KnownChildren::add(const SharedSpec& spec) {
 void KnownChildren::put_on_ring(Table::iterator it) {
   auto& [id, child] = *it;
   const auto key = key_of(id);
-  child.has_position = key.ok();
+  child.anchor = !key ? Anchor::none : child.waits_for_node() ? Anchor::node : Anchor::ring;
   if (key) child.position = position_of(*key), places_.add(child.position, children_.number_of(it));
   const Term node = child.node();
   if (node.is_atom())
     effects_.add(MgrPinned{id, key ? std::optional(*key) : std::nullopt,
-                           child.waits_for_node ? node : Term()});
+                           child.waits_for_node() ? node : Term()});
 }
 
 Result<Digest> KnownChildren::key_of(const Term& id, HashFormat format) const {
@@ -101,8 +101,8 @@ std::vector<Term> KnownChildren::waiting() const {
 
 void KnownChildren::unplace(Table::iterator it) {
   KnownChild& child = it->second;
-  if (child.has_position) places_.remove(child.position, children_.number_of(it));
-  child.has_position = false;
+  if (child.has_position()) places_.remove(child.position, children_.number_of(it));
+  child.anchor = Anchor::none;
 }
 
 KnownChild* KnownChildren::find(const Term& id) {
@@ -119,7 +119,7 @@ KnownChildren::Table::iterator KnownChildren::forget(Table::iterator it) {
 void KnownChildren::set_format(HashFormat format) {
   if (format_ == format) return;
   format_ = format;
-  for (auto& [id, child] : children_) child.has_position = false;
+  for (auto& [id, child] : children_) child.anchor = Anchor::none;
   places_.clear();
   forget_owners();
 }
@@ -150,7 +150,7 @@ std::vector<KnownChildren::Item*> KnownChildren::all() {
   std::vector<Item*> items;
   items.reserve(children_.size());
   for (auto it = children_.begin(); it != children_.end(); ++it) {
-    if (!it->second.has_position) put_on_ring(it);
+    if (!it->second.has_position()) put_on_ring(it);
     it->second.in_table = true;
     items.push_back(&*it);
   }
@@ -179,7 +179,7 @@ bool KnownChildren::find_concerned(const Ring& ring, const Retries& retries,
     if (child.is_owned_by(owner)) continue;
     const bool ours = owner == self_ || child.is_owned_by(self_);
     if (!ours && !child.in_table && !retries.find(item->first))
-      child.owner = name(owner), child.seen_here = false;
+      child.owner = name(owner), child.turn = StartTurn::due;
     else out.push_back(item);
   }
   for (const Term& id : retries.ids()) ids.push_back(id);
@@ -235,6 +235,18 @@ void KnownChildren::absorb_changes() {
     if (child && child->wanted && child->is_owned_by(self_) && is_busy(id)) child->in_table = true;
     else look_again(id);
   }
+}
+
+BrokenInvariant KnownChildren::check_invariants() const {
+  std::size_t positions = 0;
+  for (const auto& [id, child] : children_) {
+    if (!child.has_position()) continue;
+    ++positions;
+    if ((child.anchor == Anchor::node) != child.waits_for_node())
+      return "a child waits for its node if its spec says so";
+  }
+  if (positions != places_.size()) return "the index has each child that has a position";
+  return std::nullopt;
 }
 
 }  // namespace supervisorring

@@ -12,34 +12,58 @@
 #include <unordered_set>
 #include <vector>
 
+#include "cluster/crdt/broken_invariant.h"
 #include "placement/manager/members_view.h"
 #include "placement/manager/position_index.h"
 #include "placement/manager/retries.h"
 
 namespace supervisorring {
 
+// How the ring gives a child its owner.
+enum class Anchor : std::uint8_t {
+  none,  // Its id cannot be placed, so it has no position and no owner.
+  ring,  // Its position decides.
+  node,  // Its position decides while its node is on the ring. Otherwise it waits for that node.
+};
+
+// What this member has done about the child since it became the owner.
+//
+//   due -> queued -> taken   ChildStarts queues it, and takes it from the queue.
+//   due -> taken             It is found here, or the other members are asked for it.
+//   taken -> queued          It is tried again, or the ring has changed.
+//   any -> due               It belongs elsewhere, or this member has stopped it.
+enum class StartTurn : std::uint8_t {
+  due,     // The next look at it starts it.
+  queued,  // It is in the queue of ChildStarts.
+  taken,   // If it is missing, it has ended for good, and only a change of the ring starts it.
+};
+
 // What a change of the ring reads of every child it concerns comes first.
 struct KnownChild {
   // On the ring: 64 bits of its digest. The others would decide one child in 10^16.
   std::uint64_t position = 0;
-  bool has_position : 1 = false;    // false: the id cannot be placed
-  bool wanted : 1 = false;          // static or named by a handler; else only seen running here
-  bool seen_here : 1 = false;       // it has run, or was about to, since it became ours
-  bool waits_for_node : 1 = false;  // as its spec says
+  Anchor anchor = Anchor::none;
+  StartTurn turn = StartTurn::due;
+  // These facts are independent of the two states and of each other.
+  bool in_table = false;    // False: it is surely not in the local supervisor's table.
+  bool wanted : 1 = false;  // It is static, or a handler names it. Otherwise it only runs here.
   bool had_other_owner : 1 = false;
   bool has_just_run_elsewhere : 1 = false;  // and has not started here since
   bool is_placed : 1 = false;  // Its instance here comes from a list or a handoff, not a request.
   bool is_redefined : 1 = false;  // Its instance here may be of an earlier definition.
-  bool in_table = false;          // false: it is not in the local supervisor's table
-  bool queued_to_start = false;
-  std::uint32_t number = 0;  // in the order in which they became known
+  std::uint32_t number = 0;       // in the order in which they became known
   // By the last settled ring, a name() of KnownChildren; null before the first. []: nobody, since
   // its node owns nothing
   const Term* owner = nullptr;
   SharedSpec spec;  // null: the members' list is asked for it
 
+  bool has_position() const { return anchor != Anchor::none; }
+  bool is_queued() const { return turn == StartTurn::queued; }
+  // A start that is queued stays so.
+  void take_turn() { turn = is_queued() ? turn : StartTurn::taken; }
   bool is_owned_by(const Term& member) const { return owner && *owner == member; }
   Term node() const { return spec ? spec->node : Term(); }  // that it is pinned to; []: none
+  bool waits_for_node() const { return spec && spec->node_down == NodeDown::wait; }
   void keep(const SharedSpec& its) {
     spec = its->in_list && !its->is_pinned() ? SharedSpec() : its;
   }
@@ -47,7 +71,7 @@ struct KnownChild {
 
 // For its node, which is not on that ring.
 inline bool waits(const KnownChild& child, const Ring& ring) {
-  return child.waits_for_node && !ring.has(child.node());
+  return child.anchor == Anchor::node && !ring.has(child.node());
 }
 // []: nobody, since it waits. REQUIRES: it has a position, and the ring a member.
 Term owner_on(const Ring& ring, const KnownChild& child);
@@ -119,6 +143,7 @@ class KnownChildren {
   void look_again(const Term& id);
   // Takes up what has changed in the supervisor, before that forgets it.
   void absorb_changes();
+  BrokenInvariant check_invariants() const;
 
  private:
   using Table = OrderedTable<Term, KnownChild>;
@@ -135,7 +160,7 @@ class KnownChildren {
   HashFormat format_ = HashFormat::minor_version_1;
   Table children_;
   std::unordered_set<Term> names_;  // of all owners there were
-  PositionIndex places_;            // invariant: one for each child that has a position
+  PositionIndex places_;
   std::uint32_t next_number_ = 0;
   // Every child's owner is by this one; null: they are to be placed all
   std::shared_ptr<const Ring> placed_by_;

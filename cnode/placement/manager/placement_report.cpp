@@ -21,7 +21,7 @@ std::string PlacementReport::doing(const Term& id) const {
   if (const Retries::Retry* const retry = of_.retries.find(id)) return retry->last.why;
   if (const Term* const holder = of_.holders.find(id)) return "held by " + to_text(*holder);
   const KnownChild* const child = of_.children.find(id);
-  if (child != nullptr && child->queued_to_start) return "waiting to start";
+  if (child != nullptr && child->is_queued()) return "waiting to start";
   if (of_.schedule.has_queued(id)) return "waiting to move";
   const bool in_doubt = of_.is_settled && !of_.holders.are_known() && !of_.children.view(id);
   return in_doubt ? "waiting for the members to agree on a view" : "";
@@ -52,7 +52,7 @@ std::vector<std::pair<Term, std::string>> PlacementReport::left_here(std::size_t
     const KnownChild* const child = of_.children.find(id);
     if (child != nullptr && child->is_owned_by(of_.members.self()) && !of_.is_leaving) return;
     out.emplace_back(
-        id, child != nullptr && !child->has_position ? "its id cannot be placed" : doing(id));
+        id, child != nullptr && !child->has_position() ? "its id cannot be placed" : doing(id));
   });
   return out;
 }

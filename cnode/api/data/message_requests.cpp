@@ -97,7 +97,11 @@ void list_servers_with(ProcessContext& context, Store& store, const Term& superv
     }
     done(tuple(atom("ok"), Term::list(std::move(ids)), next));
   };
-  store.due(context, due_time(last_of(backlog, wall_ms(context))), after, kListedDueRows, answer);
+  const auto list = [=, &store](ProcessContext& own, const StoreResult& awaited) {
+    if (!awaited) return done(message_error(awaited.reason().as_text().value_or("")));
+    store.due(own, due_time(last_of(backlog, wall_ms(own))), after, kListedDueRows, answer);
+  };
+  store.await_due(context, answer_in_caller(context, list));
 }
 
 // Has the server's supervisor make the changes in their order, and answers the operator.

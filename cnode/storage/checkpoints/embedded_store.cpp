@@ -574,6 +574,27 @@ void EmbeddedStore::due(ProcessContext& context, store::DueTime until, const sto
   then(context, std::move(page));
 }
 
+// due() reads this member's disk, whereas a read has the memory too.
+void EmbeddedStore::await_due(ProcessContext& context, Answer then) {
+  const auto await_disk = [this](ProcessContext& own, const Answer& answer) {
+    const auto is_written = [clock = replica().clock()](const store::Replica& copy) {
+      return copy.disk().synced().covers(clock);
+    };
+    const Instant until = own.time().now + kReadTimeout;
+    replica().hurry();
+    records_.in_turn(
+        own,
+        [=](const store::Replica& copy, Instant now) { return is_written(copy) || now >= until; },
+        [=, this](ProcessContext& in) {
+          answer(in,
+                 is_written(replica())
+                     ? StoreResult::ok()
+                     : StoreResult::permanent("this member's disk is behind: ask another member"));
+        });
+  };
+  queue_.when_readable(context, {}, Barrier::yes, kReadTimeout, std::move(then), await_disk);
+}
+
 // ---- instances -------------------------------------------------------------------------------
 
 void EmbeddedStore::changed(const store::Key& key) {

@@ -72,6 +72,7 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   void remove(ProcessContext&, const ChildKey&, Answer) override;
   void read(ProcessContext&, const ChildKey&, store::WithLazyRows, Answer) override;
   void due(ProcessContext&, store::DueTime, const store::DueRow&, std::size_t, DuePage) override;
+  void await_due(ProcessContext&, Answer) override;
   std::unique_ptr<SavedStates> states_of(const Term& supervisor) override {
     return holdings_.states_of(supervisor);
   }

@@ -109,6 +109,8 @@ class Store {
   // the list may lag, and may have rows that never commit.
   virtual void due(ProcessContext&, store::DueTime until, const store::DueRow& after,
                    std::size_t count, DuePage) = 0;
+  // Answers ok once due() lists all that a read could have shown by now, or an error.
+  virtual void await_due(ProcessContext& context, Answer then) { then(context, StoreResult::ok()); }
 
   // ---- for backups ------------------------------------------------------------------------------
   virtual Exports& exports() = 0;

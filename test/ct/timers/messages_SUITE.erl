@@ -235,7 +235,7 @@ a_dead_letter_is_retried_or_dropped(Config) ->
                     {Lane, {term_to_binary({run, [{digit, 1}]}), 0, 0}},
                     {{timer, name}, {info, term_to_binary(unheard_of), 1, 0, 9}}]),
         eventually(fun() -> [Kind || #{kind := Kind} <- list(Id)] end, [dead, dead]),
-        eventually(fun() -> supervisorring_messages:dead_letters(Sup) end, list(Id)),
+        ?assertEqual(list(Id), supervisorring_messages:dead_letters(Sup)),
         eventually(fun() -> maps:get(dead_letters, figures(Sup)) end, 2),
         [Told] = [Number || #{from := _, number := Number} <- list(Id)],
         [Timer] = [Number || #{name := name, message := unheard_of, number := Number} <- list(Id)],

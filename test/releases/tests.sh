@@ -39,7 +39,13 @@ public_suites() {
 compile_suites() {
   local ebin=$tree/_build/test/ct suite sources
   mapfile -t sources < <(find "$tree/test/ct" -maxdepth 2 -name '*.erl' ! -name '*_SUITE.erl')
-  while read -r suite; do sources+=("$tree"/test/ct/*/"$suite".erl); done
+  # A suite may run the cases of another.
+  while read -r suite; do sources+=("$tree"/test/ct/*/"$suite".erl); done < <(
+    while read -r suite; do
+      echo "$suite"
+      grep -oP '\w+_SUITE(?=:)' "$tree"/test/ct/*/"$suite".erl || true
+    done | sort -u
+  )
 
   mkdir -p "$ebin"
   ERL_LIBS=$root/_build/default/lib${ERL_LIBS:+:$ERL_LIBS} \
@@ -48,9 +54,19 @@ compile_suites() {
   elixir -e 'IO.write(:code.lib_dir(:elixir))' >"$tree/_build/test/elixir_lib"
 }
 
-# Prints the code blocks of a page, and any other file whole.
+# Prints the code blocks of a page, and any other file whole. A suite loses its comments, its lists
+# of cases, and the cases that are known to differ.
 code_of() {
-  if [[ $1 = *.md ]]; then sed -n '/^ *```./,/^ *```$/p' "$1"; else cat "$1"; fi
+  local known
+  case $1 in
+    *.md) sed -n '/^ *```./,/^ *```$/p' "$1" ;;
+    *_SUITE.erl)
+      known=$(sed -nE "s/^$(basename "$1" .erl):(\w+) .*/|\1/p" test/releases/differences.txt)
+      awk -v first="^(all|groups${known//$'\n'/})[(]" \
+        '$0 ~ first { skips = 1 } !skips && !/^ *(%|$)/; /^[^%]*[.]$/ { skips = 0 }' "$1"
+      ;;
+    *) cat "$1" ;;
+  esac
 }
 
 # Prints those of the release's files in which a line of code has changed or gone.

@@ -28,6 +28,8 @@
 %% Two gates may each name the other for the moment that a message takes.
 -define(HOPS_AT_ONCE, 3).
 -define(HOPS_PAUSE_MS, 10).
+%% This is lost::kEndsWithin of cnode/otp/supervisor/lost_child.h.
+-define(FAULTED_ENDS_MS, 2000).
 
 %% Where requests for a child go: the gate of a member, a process, or nowhere yet. `unknown': to
 %% the process, if its member does not say more about itself.
@@ -96,27 +98,45 @@ call_known(Key, Message, Timeout) ->
 
 call_encoded(Key, Pid, Message, Timeout) ->
     case supervisorring_encoded:request(Key, Pid, Message) of
-        plain -> call_process(Key, Pid, Message, Timeout);
+        plain -> call_process(cached, Key, Pid, Message, Timeout);
         Encoded ->
             Until = until(Timeout),
-            case supervisorring_encoded:outcome(call_process(Key, Pid, Encoded, Timeout)) of
-                refused -> call_process(Key, Pid, Message, supervisorring_deadline:left(Until));
+            case supervisorring_encoded:outcome(call_process(cached, Key, Pid, Encoded, Timeout)) of
+                refused ->
+                    call_process(cached, Key, Pid, Message, supervisorring_deadline:left(Until));
                 Outcome -> Outcome
             end
     end.
 
-call_process(Key, Pid, Message, Timeout) ->
+call_process(Place, Key, Pid, Message, Timeout) ->
     try
-        {reply, case give_up(Message) of
-                    GiveUp when Key =:= uncached; node(Pid) =:= node() ->
-                        supervisorring_step:call(Pid, Message, Timeout, GiveUp);
-                    [down] -> supervisorring_step:call_cached(Key, Pid, Message, Timeout);
-                    [] -> supervisorring_step:call_once(Key, Pid, Message, Timeout)
-                end}
+        case give_up(Message) of
+            GiveUp when Place =:= uncached; node(Pid) =:= node() ->
+                supervisorring_step:call(Pid, Message, Timeout, GiveUp);
+            [down] -> supervisorring_step:call_cached(Key, Pid, Message, Timeout);
+            [] -> supervisorring_step:call_once(Key, Pid, Message, Timeout)
+        end
+    of
+        Reply -> {reply, after_any_fault(Key, Pid, Reply)}
     catch
+        exit:{{cpp_fault, _}, {gen_server, call, _}} = Exit -> await_end(Key, Pid), exit(Exit);
         exit:{{shutdown, {moved, _New}} = Why, {gen_server, call, [Pid | _]}} -> {gone, Pid, Why};
         exit:{noproc, {gen_server, call, [Pid | _]}} -> {gone, Pid, noproc}
     end.
+
+after_any_fault(Key, Pid, {'$served', none, {failed, {cpp_fault, _}}} = Reply) ->
+    await_end(Key, Pid),
+    Reply;
+after_any_fault(_Key, _Pid, Reply) ->
+    Reply.
+
+%% The caller's next cast would be lost with the instance that has faulted.
+await_end(Key, Pid) ->
+    Monitor = monitor(process, Pid),
+    receive {'DOWN', Monitor, _, _, _} -> true
+    after ?FAULTED_ENDS_MS -> demonitor(Monitor, [flush])
+    end,
+    supervisorring_places:forget(Key).
 
 %% Only a server on demand recognizes a request that it gets again.
 give_up({'$request', _, _, _, _, _}) -> [down];
@@ -371,8 +391,10 @@ call_at_owner(Owner, Age, #request{sup = Sup, id = Id, what = {call, Message}} =
               end,
     case Outcome of
         %% A gate lends its servers by itself.
-        {reply, Reply, {go, _Pid}} -> Reply;
-        {reply, Reply, {pid, _} = Place} -> supervisorring_places:learn(Key, Place), Reply;
+        {reply, Reply, {go, Pid}} -> after_any_fault(Key, Pid, Reply);
+        {reply, Reply, {pid, Pid} = Place} ->
+            supervisorring_places:learn(Key, Place),
+            after_any_fault(Key, Pid, Reply);
         {down, Pid, noproc} -> confirm_undelivered(Pid, noproc, Request), again(Request);
         {down, _Pid, Why} -> exit({Why, {supervisorring, call, []}});
         {unsent, no_relay} -> call_in_steps(Owner, Request);
@@ -536,8 +558,8 @@ to_process(Pid, Request, Leave) ->
 
 is_connected(Node, Request) -> supervisorring_step:connect(Node, left(Request), [down]) =:= true.
 
-send_to(Pid, #request{what = {call, Message}} = Request, Leave) ->
-    Answer = try call_process(uncached, Pid, Message, left(Request)) after Leave() end,
+send_to(Pid, #request{sup = Sup, id = Id, what = {call, Message}} = Request, Leave) ->
+    Answer = try call_process(uncached, {Sup, Id}, Pid, Message, left(Request)) after Leave() end,
     case Answer of
         {reply, Reply} -> Reply;
         {gone, Pid, Why} -> confirm_undelivered(Pid, Why, Request), again(Request)

@@ -53,7 +53,7 @@
       | {start_workers | stop_workers, supervisorring_worker_port:group()}.
 
 %% A worker process sends these, `refused', `unreadable', `halt' and process_command().
--type worker_command() :: {loaded, Classes :: [map()], Warnings :: [binary()]} | {faulted}
+-type worker_command() :: {loaded, Classes :: [map()], Warnings :: [binary()], Build :: integer()}
                         | {spawned, Proxy :: pid()} | {relay, EventForPortProgram :: binary()}.
 
 %% supervisorring_orders executes these. `Self' is the relay or proxy that acts.
@@ -149,7 +149,7 @@
       | {workers_up, #{atom() => term()}}
       | {workers_gone, supervisorring_worker_port:group(), Why :: binary()}
       | {relayed, more | last, PieceOfEvent :: binary()}
-      | {attach, WorkerPort :: pid()} | {heard} | {stop}. % These are for a worker process.
+      | {attach, WorkerPort :: pid()} | {stop}. % These are for a worker process.
 
 -type start_result() :: {ok, pid()} | {ok, pid(), Info :: term()} | ignore | {error, term()}.
 

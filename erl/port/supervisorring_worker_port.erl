@@ -22,8 +22,8 @@
 -record(state,
         {parent :: pid(),
          group :: group(),
-         %% After a fault, only the process's end is awaited.
-         phase = loading :: loading | running | faulted | gone,
+         %% If its port has broken, the process may still run.
+         phase = loading :: loading | running | broken | gone,
          port :: port() | undefined,
          os_pid = 0 :: non_neg_integer(),
          process :: supervisorring_program:process() | undefined,
@@ -137,7 +137,7 @@ handle_info(write_again, #state{port = Port, unread = Unread} = State) ->
 handle_info({Port, {exit_status, Status}}, #state{port = Port} = State) ->
     {stop, {shutdown, {exit_status, Status}}, State#state{phase = gone}};
 handle_info({'EXIT', Port, Reason}, #state{port = Port} = State) ->
-    {stop, {shutdown, Reason}, State#state{phase = faulted}};
+    {stop, {shutdown, Reason}, State#state{phase = broken}};
 handle_info({'EXIT', Helper, Reason}, #state{orders = Before} = State) when Reason =/= normal ->
     case supervisorring_orders:helper_failed(Helper, Reason, Before) of
         {ok, Orders} -> noreply(State#state{orders = Orders});
@@ -179,8 +179,6 @@ exits_gracefully(Port) ->
 %% What comes from the worker process
 
 -spec take_step(supervisorring_undecodable:substitute(), #state{}) -> #state{}.
-take_step(_Step, #state{phase = faulted} = State) ->
-    State;
 take_step({input, Event}, State) ->
     add(Event, State);
 take_step({order, {relay, Bytes}}, #state{parent = Parent} = State) ->
@@ -189,15 +187,12 @@ take_step({order, {relay, Bytes}}, #state{parent = Parent} = State) ->
 take_step({order, {spawned, Proxy}}, State) ->
     Proxy ! {?ORDER, spawned},
     State;
-take_step({order, {loaded, Classes, Warnings}}, #state{parent = Parent} = State) ->
+take_step({order, {loaded, Classes, Warnings, Build}}, #state{parent = Parent} = State) ->
     Parent ! {?ORDER, {workers_up, #{group => State#state.group, port => self(),
                                      os_pid => State#state.os_pid, classes => Classes,
-                                     warnings => Warnings}}},
+                                     warnings => Warnings, build => Build}}},
     supervisorring_background:run(classes, fun() -> [log_if_module(Each) || Each <- Classes] end),
     State#state{phase = running};
-%% Its other threads run on for a moment, with memory that may be damaged.
-take_step({order, {faulted}}, State) ->
-    (flush(add({heard}, State)))#state{phase = faulted};
 take_step({order, {halt, _Status, _Why}}, State) ->
     State;
 take_step({order, {unreadable, Bytes, Why}}, State) ->
@@ -215,7 +210,7 @@ take_step({order, Order}, #state{orders = Orders} = State) ->
 %% What goes to it
 
 -spec add(supervisorring_protocol:event() | none, #state{}) -> #state{}.
-add(Event, #state{phase = Phase} = State) when Event =:= none; Phase =:= faulted ->
+add(none, State) ->
     State;
 add(Event, #state{gathered = Gathered, count = Count} = State) ->
     State#state{gathered = [Event | Gathered], count = Count + 1}.

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <thread>
 
+#include "../ct/workers/damage.h"
 #include "journal.h"
 #include "supervisorring/actor_asio.h"
 #include "supervisorring/durable.h"
@@ -53,6 +54,7 @@ struct Risky : Actor<Risky, Count> {
     if (how.is_atom("exit")) std::exit(3);  // NOLINT(concurrency-mt-unsafe)
     if (how.is_atom("overflow")) recurse(0);
     if (how.is_atom("kill")) (void)std::raise(SIGKILL);
+    damage::by_name(to_text(how));
     // The loop sleeps, since other seeds share the CPU.
     while (how.is_atom("loop")) usleep(1000);
   }

@@ -104,8 +104,9 @@ class PortFixture : public testing::Test {
     composition_config.ring.format_of_vm = true;
     composition_config.ring.resume = kept_sets(*shared);
     composition_config.port = shared;
-    if (has_worker_processes) composition_config.remote_classes = &registry;
-    composition_config.has_libraries = has_worker_processes;
+    if (make_worker_probe) composition_config.remote_classes = &registry;
+    composition_config.has_libraries = make_worker_probe != nullptr;
+    composition_config.make_worker_probe = make_worker_probe;
     composition = std::make_unique<Composition>(*node, registry, runtime, composition_config);
     node->start(now);
     drive();
@@ -202,7 +203,7 @@ class PortFixture : public testing::Test {
   }
 
   std::map<std::string, Term> attach_map;
-  bool has_worker_processes = false;  // Otherwise the C++ children run in the program.
+  MakeWorkerProbe make_worker_probe;  // Without it the C++ children run in the program.
   Time now{Instant(std::chrono::hours(1)), std::chrono::microseconds(1'700'000'000'000'000)};
   InlineWorkerPool pool;
   WorkerRegistry registry;

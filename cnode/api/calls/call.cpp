@@ -123,6 +123,7 @@ class ChildCall final : public RetriedCall {
   }
 
   void call(ProcessContext& context, const Term& pid) {
+    called_ = pid;
     context.call(pid, arguments_[2], {left(context)},
                  [this, pid](ProcessContext& own, const CallResult& result) {
                    if (result.ok) return pass_on(own, result);

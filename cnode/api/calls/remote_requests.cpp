@@ -145,6 +145,7 @@ class RemoteCall final : public AtHost {
                    return find_and_call(own);
                  }
                  const auto& [answer, instance] = std::get<relay::Called>(outcome);
+                 called_ = instance ? instance->pid : Term();
                  if (instance)
                    remote_.learn_place(child(), {instance->pid, instance->needs_ticket});
                  answered(own, answer);
@@ -177,6 +178,7 @@ class RemoteCall final : public AtHost {
 
   void call(ProcessContext& context, const Term& pid) {
     member_ = pid.node();
+    called_ = pid;
     context.call(pid, request_->next_message(), {patience(context)},
                  [this](ProcessContext& own, const CallResult& answer) { answered(own, answer); });
   }

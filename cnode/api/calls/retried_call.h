@@ -9,6 +9,7 @@
 
 #include "api/calls/call_outcomes.h"
 #include "otp/node/node.h"
+#include "otp/supervisor/lost_child.h"
 
 namespace supervisorring {
 
@@ -30,7 +31,10 @@ class RetriedCall : public Process {
     begun_ = context.time().now;
     attempt(context);
   }
-  void handle_message(ProcessContext& context, const Term&) final { attempt(context); }
+  void handle_message(ProcessContext& context, const Term&) final {
+    if (fault_.is_nil()) attempt(context);
+    else fail(context, fault_);
+  }
   void report_to(std::shared_ptr<ServerStats> stats) { stats_ = std::move(stats); }
 
  protected:
@@ -56,6 +60,13 @@ class RetriedCall : public Process {
     pause_ = std::min(2 * pause_, kLongestPause);
   }
   void fail(ProcessContext& context, const Term& why) {
+    // The caller's next cast would be lost with the instance, which is about to end.
+    if (lost::is_own_fault(why) && called_.is_pid()) {
+      fault_ = why;
+      context.monitor(std::exchange(called_, Term()));
+      context.send_after(std::min(left(context), lost::kEndsWithin), context.self(), atom("late"));
+      return;
+    }
     const Term where = tuple(atom("supervisorring"), atom("call"), Term::list(arguments_));
     finish(context, RpcError{atom("exit"), tuple(why, where)});
   }
@@ -67,12 +78,14 @@ class RetriedCall : public Process {
 
   const std::vector<Term> arguments_;  // Sup, Id, Request, Timeout
   const Duration timeout_;
+  Term called_;  // the instance that has got the last attempt, if that is known
 
  private:
   const RpcDone done_;
   std::shared_ptr<ServerStats> stats_;
   Instant begun_{};
   Duration pause_;
+  Term fault_;  // with which the call fails when `called_` has ended
 };
 
 }  // namespace supervisorring

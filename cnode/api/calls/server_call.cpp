@@ -60,6 +60,7 @@ class RoutedServerCall final : public RetriedCall {
       }
       const auto& [answer, instance] = std::get<relay::Called>(outcome);
       if (instance) recent().add(arguments_[1], instance->pid, own.time().now);
+      called_ = instance ? instance->pid : Term();
       answered(own, answer);
     };
     relay_call(context, owner, tuple(arguments_[0], arguments_[1]), request_->next_message(),
@@ -84,6 +85,7 @@ class RoutedServerCall final : public RetriedCall {
   }
 
   void call(ProcessContext& context, const Term& pid) {
+    called_ = pid;
     calls().call(context, pid, request_->next_message(), left(context),
                  [this](ProcessContext& own, const CallResult& answer) { answered(own, answer); });
   }

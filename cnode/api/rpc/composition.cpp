@@ -130,6 +130,7 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
                                         config.has_files);
   start_maps();
   if (config.has_files) watch_disk();
+  supervision.state()->faults.set_build(config.build);
   supervision.state()->faults.start(std::move(config.crashes));
   supervision.state()->topics.push_back(&nano_ring);
   supervision.state()->topics.push_back(&unserved);
@@ -141,7 +142,8 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
         [this](ProcessContext& context, bool forget) { leave(context, forget); });
     if (config.remote_classes != nullptr)
       port->use_worker_processes(*config.remote_classes,
-                                 WorkerProcesses::HasLibraries{config.has_libraries});
+                                 WorkerProcesses::HasLibraries{config.has_libraries},
+                                 config.make_worker_probe);
     view.subscribe([this](const RingChange& change) { port->ring_changed(change); });
   }
   for (auto& hook : config.on_ring_change) view.subscribe(std::move(hook));

@@ -26,6 +26,7 @@
 #include "storage/specs/replicated_lists.h"
 #include "supervision/member/top_sup.h"
 #include "supervision/port/port_attach.h"
+#include "supervision/port/worker_probe.h"
 #include "supervisorring/worker.h"
 #include "worker/child/native_process.h"
 
@@ -74,6 +75,8 @@ struct CompositionConfig {
   // the one that the composition is given.
   WorkerRegistry* remote_classes = nullptr;
   bool has_libraries = false;
+  MakeWorkerProbe make_worker_probe;
+  Build build = Build::any;  // of the C++ children of a C node
 };
 
 class Composition {

@@ -28,7 +28,11 @@ namespace detail {
 
 // The pools are never destroyed: the end of the program must not wait for a job.
 inline boost::asio::thread_pool& compute_pool() {
-  static auto* const kPool = new boost::asio::thread_pool(offload_threads());
+  static auto* const kPool = [] {
+    auto* const pool = new boost::asio::thread_pool(0);
+    start_offload_threads([pool] { pool->attach(); });
+    return pool;
+  }();
   return *kPool;
 }
 inline boost::asio::thread_pool& socket_pool() {

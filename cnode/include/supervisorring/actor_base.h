@@ -31,7 +31,8 @@ void fail_if_transferred(std::string_view why);
 // Returns a function that runs `work` on another thread, where a fault then counts as one of the
 // calling worker. That worker has to outlive the work.
 std::function<void()> on_behalf_of_worker(std::function<void()> work);
-unsigned offload_threads();
+// Runs `body` on each thread of the pool for offload(). They have the stack of a handler.
+void start_offload_threads(const std::function<void()>& body);
 }  // namespace detail
 
 // A further base for the class of a server on demand. activate() runs in each new object, when it

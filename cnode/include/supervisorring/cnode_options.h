@@ -104,8 +104,8 @@ struct CNodeOptions {
   // The schema of this cluster's tables in PostgreSQL.
   std::string store_schema = "supervisorring";
   // Reports a fatal signal in a worker's callback before the previous signal handler gets it, so
-  // that the worker can be quarantined. Switch it off for a runtime that recovers from SIGSEGV,
-  // such as a JVM.
+  // that the worker can be quarantined. Start a runtime that recovers from SIGSEGV, such as a JVM,
+  // after you have made the node, or switch this off.
   bool handle_faults = true;
   // The largest message from another node in bytes, which is at least 64 MiB. It also limits the
   // memory for all incomplete messages together.

@@ -43,6 +43,14 @@ enum class CursorTag : std::uint8_t {
 };
 inline constexpr std::size_t kFloatBytes = 1 + sizeof(double);
 
+// Takes the bits of a double. Under -ffast-math a compiler folds std::isfinite() to true, and may
+// see through a test of the bits too, so the empty statement hides where they come from.
+inline bool is_finite(std::uint64_t bits) {
+  constexpr std::uint64_t kExponent = 0x7ffULL << 52;
+  asm("" : "+r"(bits));
+  return (bits & kExponent) != kExponent;
+}
+
 // It faces a peer's bytes, so it checks all bounds. It takes fewer elements and less depth than a
 // connection does.
 class TermReader {
@@ -94,10 +102,9 @@ class TermReader {
     std::uint64_t bits = 0;
     if (!number_behind(CursorTag::real, bits)) return false;
 
-    const auto number = std::bit_cast<double>(bits);
-    if (std::isfinite(number)) value = number;
+    if (is_finite(bits)) value = std::bit_cast<double>(bits);
     else place_ = start;
-    return std::isfinite(number);
+    return is_finite(bits);
   }
 
   // Takes any term. After a failure the bytes are damaged or beyond a limit, and has_failed().
@@ -176,8 +183,9 @@ class TermWriter {
     else term(Term::integer(value));
   }
   void real(double value) {
-    if (!std::isfinite(value)) decline();
-    put(CursorTag::real, std::bit_cast<std::uint64_t>(value));
+    const auto bits = std::bit_cast<std::uint64_t>(value);
+    if (!is_finite(bits)) decline();
+    put(CursorTag::real, bits);
   }
   void floats(std::span<const double> values);
   void term(const Term& term);

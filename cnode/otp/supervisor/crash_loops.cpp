@@ -29,9 +29,15 @@ std::optional<Duration> CrashLoops::failed(Place place, const Term& id, const Te
                                            Failed how, Instant now) {
   Loop& loop = loop_of(place, id, reason, now);
   if (how == Failed::starting) ++loop.failed_starts;
-  const bool tolerated = loop.intensity.add(now) && loop.failed_starts <= intensity_;
+  const bool tolerated =
+      loop.intensity.add(now) && loop.failed_starts <= intensity_ && !faults_recur(place);
   if (tolerated && loop.backoff == Duration::zero()) return std::nullopt;
   return delay(place, loop, now);
+}
+
+bool CrashLoops::faults_recur(Place place) const {
+  const auto loop = loops_.find(place);
+  return loop != loops_.end() && loop->second.faults > kToleratedFaults;
 }
 
 void CrashLoops::back_off(Place place, const Term& id, const Term& reason, Instant now) {

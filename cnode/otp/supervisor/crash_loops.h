@@ -23,6 +23,8 @@ namespace supervisorring {
 
 inline constexpr Duration kFirstBackoff = std::chrono::milliseconds(500);
 inline constexpr Duration kLongestBackoff = std::chrono::seconds(30);
+// So many losses with its worker process in a row may be the child's fault before it backs off.
+inline constexpr std::int64_t kToleratedFaults = 10;
 
 // Returns between half of `longest` and all of it. Consecutive numbers give unrelated results.
 Duration with_jitter(Duration longest, std::uint64_t number);
@@ -50,6 +52,11 @@ class CrashLoops {
 
   // Counts the failure. Returns the delay, or nullopt if the child is to be restarted at once.
   std::optional<Duration> failed(Place, const Term& id, const Term& reason, Failed, Instant now);
+  // Counts a loss that the child may have caused. Once faults_recur(), failed() tolerates nothing.
+  void faulted(Place place, const Term& id, const Term& reason, Instant now) {
+    ++loop_of(place, id, reason, now).faults;
+  }
+  bool faults_recur(Place) const;
   // Puts the child into backoff whatever its count.
   void back_off(Place, const Term& id, const Term& reason, Instant now);
   void attempting(Place);
@@ -69,7 +76,8 @@ class CrashLoops {
     RestartIntensity intensity;
     Term id = {}, reason = {};
     std::int64_t failed_starts = 0;  // in a row
-    Duration backoff = {};           // before jitter; zero: it is only counted
+    std::int64_t faults = 0;
+    Duration backoff = {};  // before jitter; zero: it is only counted
     bool runs = false;
     std::optional<Instant> timer = {};
   };

@@ -1,9 +1,11 @@
 // The exit reasons of a C++ child that has ended with its worker process, or has ended that.
 //
 // Such a loss is no crash of the child. It counts for no restart intensity, and restarts no group.
-// That also holds for a process that gets one of these reasons through a link.
+// That also holds for a process that gets one of these reasons through a link. A child backs off if
+// it may have caused too many losses in a row (crash_loops.h).
 #pragma once
 
+#include <chrono>
 #include <string_view>
 
 #include "supervisorring/term.h"
@@ -13,6 +15,9 @@ namespace supervisorring::lost {
 // A call or a start is repeated this often after a death without a culprit, since it may be the
 // cause. erl/server/supervisorring_server_call.erl has the same number.
 inline constexpr int kMaxRetries = 2;
+// A C node ends so soon after it has failed the faulting call. erl/calls/supervisorring_call.erl
+// has the same time.
+inline constexpr std::chrono::nanoseconds kEndsWithin = std::chrono::seconds(2);
 
 // The child's own code has faulted.
 inline Term by_own_fault(std::string_view text) { return tuple(atom("cpp_fault"), binary(text)); }

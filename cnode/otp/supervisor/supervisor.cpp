@@ -69,11 +69,18 @@ void Supervisor::started(StartToken token, const Term& pid, Instant now,
   go_on_with_group(now);
 }
 
-// A start that was lost with its worker process has not failed. If it has faulted itself, the
-// quarantine ends the repeats. A restart has nobody to answer, and its failure would count.
-bool Supervisor::repeats_start(Child& child, const Term& reason) {
+bool Supervisor::loss_recurs(Seq seq, const Child& child, const Term& reason, Instant now) {
+  if (!lost::may_be_cause(reason)) return false;
+  loops_.faulted(seq, child.spec->id, reason, now);
+  return loops_.faults_recur(seq);
+}
+
+// A start that was lost with its worker process has not failed, unless that keeps happening. A
+// restart has nobody to answer, and its failure would count.
+bool Supervisor::repeats_start(Seq seq, Child& child, const Term& reason, Instant now) {
   Busy& busy = *child.busy;
   if (!lost::is_loss(reason) || busy.abandoned || stop_reason_) return false;
+  if (loss_recurs(seq, child, reason, now)) return false;
   return !lost::is_suspect(reason) || busy.start_kind == StartKind::restart ||
          busy.suspicions++ < lost::kMaxRetries;
 }
@@ -84,7 +91,7 @@ void Supervisor::start_failed(StartToken token, const Term& failure, Instant now
   const Seq seq = it->second;
   by_token_.erase(it);
   Child& child = children_.at(seq);
-  if (!group_stops_.contains(seq) && repeats_start(child, failure))
+  if (!group_stops_.contains(seq) && repeats_start(seq, child, failure, now))
     return attempt(seq, child, child.busy->start_kind);
 
   const Term reason = lost::is_suspect(failure) ? lost::convicted(failure) : failure;
@@ -186,7 +193,7 @@ void Supervisor::exited(const Term& pid, const Term& reason, Instant now) {
   child.state = ChildState::down;
   if (stop_reason_) return continue_stop(now);
   if (group_stops_.contains(seq)) return ended_in_group(seq, child, reason, now);
-  if (lost::is_loss(reason)) return restart_lost(seq, child, handing_off, now);
+  if (lost::is_loss(reason)) return restart_lost(seq, child, reason, handing_off, now);
   const RestartType type = child.spec->restart;
   if (type == RestartType::permanent || (type == RestartType::transient && !is_quiet(reason))) {
     report_error("child_terminated", child, reason);
@@ -200,11 +207,14 @@ void Supervisor::exited(const Term& pid, const Term& reason, Instant now) {
 }
 
 // A server on demand is activated again by its next request or timer.
-void Supervisor::restart_lost(Seq seq, Child& child, bool was_handing_off, Instant now) {
+void Supervisor::restart_lost(Seq seq, Child& child, const Term& reason, bool was_handing_off,
+                              Instant now) {
   if (child.spec->is_on_demand() || child.spec->restart == RestartType::temporary)
     return child_ended_for_good(seq, child, now);
   if (was_handing_off) return forget(seq, Term(child.spec->id), now);
-  attempt(seq, child, StartKind::restart);
+  if (!loss_recurs(seq, child, reason, now) ||
+      !back_off(seq, child, reason, CrashLoops::Failed::running, now))
+    attempt(seq, child, StartKind::restart);
 }
 
 void Supervisor::restart(Seq seq, Child& child, const Term& reason, Instant now) {
@@ -769,7 +779,7 @@ bool Supervisor::is_to_restart(const Term& id) const {
 
 bool Supervisor::counts_alone(Seq seq, const Child& child, Instant now) const {
   return flags_.on_crash_loop == OnCrashLoop::backoff || loops_.is_in_backoff(seq) ||
-         (backs_off_ && backs_off_(child.spec->id, now));
+         loops_.faults_recur(seq) || (backs_off_ && backs_off_(child.spec->id, now));
 }
 
 bool Supervisor::back_off(Seq seq, Child& child, const Term& reason, CrashLoops::Failed how,

@@ -301,8 +301,9 @@ class Supervisor {
   void answer_terminated(Child&);
   static void answer_by(Child&, CallId);
   void attempt(Seq, Child&, StartKind);
-  bool repeats_start(Child&, const Term& reason);
-  void restart_lost(Seq, Child&, bool was_handing_off, Instant now);
+  bool loss_recurs(Seq, const Child&, const Term& reason, Instant now);
+  bool repeats_start(Seq, Child&, const Term& reason, Instant now);
+  void restart_lost(Seq, Child&, const Term& reason, bool was_handing_off, Instant now);
   void restart(Seq, Child&, const Term& reason, Instant now);
   void give_up(Child&, const Term& reason, Instant now);
   void end(const Term& reason, SupEndCause cause, Instant now);

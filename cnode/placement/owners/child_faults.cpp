@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "otp/supervisor/lost_child.h"
 #include "placement/owners/supervisors.h"
 #include "storage/stores.h"
 #include "supervisorring/external_format.h"
@@ -93,7 +94,9 @@ void ChildFaults::changed(const Term& name, const std::optional<Term>& value) {
 void ChildFaults::record(ProcessContext& context, const ChildFault& fault,
                          const StoreAnswer& then) {
   // It must not be the second of two.
-  if (fault.token == ChildFault::kOfRequest && has(fault.child))
+  const auto is_of_build = [&](const Known& known) { return known.fault.build() == fault.build(); };
+  if (fault.token == ChildFault::token_of_call(fault.build()) && has(fault.child) &&
+      std::ranges::any_of(by_child_.at(key(fault.child)), is_of_build))
     return then(context, StoreResult::ok());
   write(context, fault_name(fault), fault_value(fault), then);
 }
@@ -128,6 +131,7 @@ void ChildFaults::erase(ProcessContext& context, const Term& name, const StoreAn
 }
 
 void ChildFaults::release(ProcessContext& context, const ChildKey& child, const StoreAnswer& then) {
+  server_loops_.forget(key(child).hash());
   if (!has(child)) return then(context, StoreResult::ok());
   remove(context, ChildFault(by_child_.at(key(child)).back().fault),
          [this, child, then](ProcessContext& in, const StoreResult& result) {
@@ -155,14 +159,41 @@ void ChildFaults::publish_crashes(ProcessContext& context) {
 
 std::optional<Term> ChildFaults::quarantine(const ChildKey& child) const {
   if (!has(child)) return std::nullopt;
+  const auto concerns = [&, concern = concern_of_(child)](Build build) {
+    return concern == Concern::every_build ||
+           (concern == Concern::own_build && (build == build_ || build == Build::any));
+  };
   int kills = 0;
   for (const Known& known : by_child_.at(key(child))) {
     if (known.fault.kind == FaultKind::escalated) continue;
-    if (known.fault.text != ChildFault::kActivationKillsNode && !runs_as_cpp_(child)) continue;
+    if (known.fault.text != ChildFault::kActivationKillsNode && !concerns(known.fault.build()))
+      continue;
     if (++kills == 2 || known.fault.kind == FaultKind::killed_in_first_start)
       return tuple(atom("quarantined"), binary(known.fault.text));
   }
   return std::nullopt;
+}
+
+void ChildFaults::set_build(Build build) {
+  if (std::exchange(build_, build) != build) server_loops_ = no_server_loops();
+}
+
+std::optional<Term> ChildFaults::bars_start(const ChildKey& child) const {
+  const auto loop =
+      server_loops_.next_timeout() ? server_loops_.find(key(child).hash()) : std::nullopt;
+  return loop ? tuple(atom("backoff"), loop->reason) : quarantine(child);
+}
+
+void ChildFaults::request_faulted(const ChildKey& server, const std::string& text,
+                                  HasCaller has_caller, Instant now) {
+  if (const SupervisorState* const sup = supervisors_.find(server.supervisor))
+    sup->servers->failures().crashed(server.id, {.count = 1, .reason = text}, now);
+
+  const CrashLoops::Place place = key(server).hash();
+  if (has_caller == HasCaller::no &&
+      !server_loops_.failed(place, server.id, lost::by_own_fault(text), CrashLoops::Failed::running,
+                            now))
+    server_loops_.started(place, now);
 }
 
 std::vector<Term> ChildFaults::quarantined(const Term& supervisor) const {
@@ -220,7 +251,11 @@ void ChildFaults::gave_up(ProcessContext& context, const SupervisorState& sup, c
 bool ChildFaults::is_over(Known& known, Instant now) {
   const ChildKey& child = known.fault.child;
   SupervisorState* const sup = supervisors_.find(child.supervisor);
-  if (known.fault.kind != FaultKind::escalated || !sup || !sup->runs() || !sup->local) return false;
+  if (known.fault.kind != FaultKind::escalated) {
+    if (!known.quiet_since) known.quiet_since = now;
+    return now - *known.quiet_since >= kFaultExpires && build_ != Build::any && !quarantine(child);
+  }
+  if (!sup || !sup->runs() || !sup->local) return false;
   const auto& suspects = incarnations_[sup->name].suspects;
   if (const auto suspect = suspects.find(child.id); suspect != suspects.end())
     return now >= suspect->second;
@@ -235,6 +270,7 @@ bool ChildFaults::is_over(Known& known, Instant now) {
 void ChildFaults::tick(ProcessContext& context) {
   publish_crashes(context);
   const Instant now = context.time().now;
+  while (const auto place = server_loops_.take_due(now)) server_loops_.started(*place, now);
   std::vector<ChildFault> over;
   for (auto& [child, records] : by_child_)
     for (Known& known : records)

@@ -4,10 +4,12 @@
 // (spec_store.h), as {'$faults', {Supervisor, Id, Token}} => {1, Kind, Text}.
 //
 // A child is quarantined when it has killed two nodes or worker processes, or one in its first
-// start. A request's faults do not count, except that the first counts as one of the two on a C
-// node. A fault of C++ code bars the child only where it would run as C++. A child that has made
-// its supervisor give up everywhere comes back under backoff, and so do all dynamic children that
-// begin a crash loop during the supervisor's probation, since there may be more like it.
+// start. The faults of calls do not count, except that the first counts as one of the two on a C
+// node. A fault of C++ code bars the child only on a member that would run the same build of it,
+// and a record that bars nothing on a member with C++ code is removed after an hour. A child that
+// has made its supervisor give up everywhere comes back under backoff, and so do all dynamic
+// children that begin a crash loop during the supervisor's probation, since there may be more like
+// it.
 #pragma once
 
 #include <optional>
@@ -17,6 +19,7 @@
 
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/peer_topic.h"
+#include "otp/supervisor/crash_loops.h"
 #include "otp/util/ordered_table.h"
 #include "storage/interface/store.h"
 #include "storage/interface/upcalls.h"
@@ -30,6 +33,10 @@ struct SupervisorState;
 inline constexpr Duration kProbation = std::chrono::seconds(60);
 // The record of an escalation is removed when its child has not failed for this long.
 inline constexpr Duration kRecovered = std::chrono::minutes(10);
+inline constexpr Duration kFaultExpires = std::chrono::hours(1);
+
+// A hash of the files that have the C++ children's code.
+enum class Build : std::uint32_t { any = 0 };
 
 struct ChildFault {
   enum class Kind : std::uint8_t { escalated, killed_node, killed_in_first_start };
@@ -39,8 +46,17 @@ struct ChildFault {
   Kind kind = Kind::escalated;
   std::string text;
 
-  // The token of a request's fault, so that a child has at most one such record.
-  static constexpr std::int64_t kOfRequest = 0;
+  // The build is in the upper bits of the token. Those of release 0.9 are random, and so match
+  // none.
+  static constexpr int kRandomBits = 24;
+  Build build() const { return static_cast<Build>(token >> kRandomBits); }
+  // A child has at most one record with this token.
+  static std::int64_t token_of_call(Build build) {
+    return static_cast<std::int64_t>(build) << kRandomBits;
+  }
+  static std::int64_t new_token(Build build, std::uint64_t random) {
+    return token_of_call(build) | static_cast<std::int64_t>(random >> (64 - kRandomBits)) | 1;
+  }
   // The text of the only record that also bars a BEAM's module.
   static constexpr const char* kActivationKillsNode = "its activation keeps killing its node";
 };
@@ -60,12 +76,17 @@ class ChildFaults : public PeerTopic, public FaultListener {
   // Before the node starts, and after the lists have been loaded.
   void start(std::vector<ChildFault> of_crash_file);
 
-  // By default every child is C++ here.
-  void set_runs_as_cpp(std::function<bool(const ChildKey&)> is) { runs_as_cpp_ = std::move(is); }
+  // Whose faults bar a child here. By default every child is C++ of this member's build.
+  enum class Concern : std::uint8_t { none, own_build, every_build };
+  void set_concern(std::function<Concern(const ChildKey&)> of) { concern_of_ = std::move(of); }
+  void set_build(Build);
+  Build build() const { return build_; }
 
   // ---- asking --------------------------------------------------------------------------------
   // Returns {quarantined, Text}, or nullopt.
   std::optional<Term> quarantine(const ChildKey&) const;
+  // Returns that, {backoff, Reason}, or nullopt if the child may start.
+  std::optional<Term> bars_start(const ChildKey&) const;
   std::vector<Term> quarantined(const Term& supervisor) const;  // their ids
   // Tells whether the child's crashes count for itself alone, whatever the supervisor's flags.
   bool backs_off(const SupervisorState&, const Term& id, Instant now) const;
@@ -77,6 +98,10 @@ class ChildFaults : public PeerTopic, public FaultListener {
   void record(ProcessContext&, const ChildFault&, const StoreAnswer& then);
   // The fault counts here at once, and is recorded as soon as the store takes it.
   void note(ProcessContext&, const ChildFault&);
+  // A request to that server has ended its worker process, which only this member remembers. The
+  // server backs off if that recurs without a caller, since it may send the request to itself.
+  enum class HasCaller : bool { no, yes };
+  void request_faulted(const ChildKey& server, const std::string& text, HasCaller, Instant now);
   void release(ProcessContext&, const ChildKey&, const StoreAnswer& then);
 
   // ---- other records, which are the marks of supervision/timers/activation_guard.h -------------
@@ -115,10 +140,16 @@ class ChildFaults : public PeerTopic, public FaultListener {
   bool is_over(Known&, Instant now);
 
   const RingView& ring_;
+  static CrashLoops no_server_loops() {
+    return {kToleratedFaults, kLongestBackoff / std::chrono::seconds(1)};
+  }
+
   const Supervisors& supervisors_;
   Stores* stores_ = nullptr;
   FaultListener* listener_ = nullptr;
-  std::function<bool(const ChildKey&)> runs_as_cpp_ = [](const ChildKey&) { return true; };
+  std::function<Concern(const ChildKey&)> concern_of_ = [](auto&) { return Concern::own_build; };
+  Build build_ = Build::any;
+  CrashLoops server_loops_ = no_server_loops();
   OrderedTable<Term, std::vector<Known>> by_child_;  // by {Supervisor, Id}
   std::unordered_map<Term, Incarnation> incarnations_;
   std::vector<ChildFault> unpublished_;  // they count here already

@@ -18,19 +18,12 @@ constexpr Duration kDeliveryAttemptTakes = std::chrono::seconds(3);
 
 // A call is repeated through all other faults of the ring, and so ends with `timeout`. Any other
 // reason is the child's own, which its member judges. `no_beam` is that of an exec, whose callers
-// often ignore its result.
-constexpr std::array kUnservedCall{"timeout",
-                                   "overloaded",
-                                   "too_many_requests",
-                                   "expired",
-                                   "reply_lost",
-                                   "mailbox_full",
-                                   "too_many_waiting_calls",
-                                   "no_beam",
-                                   "no_member",
-                                   "no_member_up",
-                                   "nodedown",
-                                   "system_limit"};
+// often ignore its result. A C node does not survive a `cpp_fault` to judge it.
+constexpr std::array kUnservedCall{
+    "timeout",     "cpp_fault",  "overloaded",   "too_many_requests",
+    "expired",     "reply_lost", "mailbox_full", "too_many_waiting_calls",
+    "no_beam",     "no_member",  "no_member_up", "nodedown",
+    "system_limit"};
 
 }  // namespace
 

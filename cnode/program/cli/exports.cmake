@@ -7,7 +7,7 @@ set(api
   compare compare_exact decode decode_body decode_whole encode encode_body external_form parse_term
   ring_process to_text detail::decode_time detail::encode_time detail::fail_if_durable
   detail::fail_if_transferred detail::doubles_in detail::list_of_doubles
-  detail::offload_threads detail::on_behalf_of_worker
+  detail::start_offload_threads detail::on_behalf_of_worker
   detail::is_identical detail::resume_when_answered detail::run_coroutines detail::wait_for
   detail::when_answered detail::TermReader detail::TermWriter)
 

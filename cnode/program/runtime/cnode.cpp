@@ -7,6 +7,7 @@
 #include "program/files/default_directory.h"
 #include "program/net/epmd_port.h"
 #include "program/net/listen_address.h"
+#include "program/runtime/fault_handler.h"
 #include "program/runtime/log.h"
 #include "program/runtime/node_program.h"
 #include "program/runtime/observed.h"
@@ -125,6 +126,7 @@ struct CNode::Impl {
   explicit Impl(CNodeOptions given)
       : options(std::move(given)), driver(DriverOptions{.log = std::ref(log)}) {
     normalize_options(options);
+    if (options.handle_faults) install_fault_handler();
   }
 
   int refuse(const NodeStartFailure& refusal) const {
@@ -226,6 +228,7 @@ void CNode::Impl::complete(CompositionConfig& config) {
   config.ring.self = Term::atom(options.name);
   if (options.otp != 0) config.ring.format = hash_format_of_otp(options.otp);
   config.ring.join_timeout = detail::saturated(options.join_timeout);
+  config.build = libraries.build();
   config.on_started = [this] { node_started(); };
   if (options.top_restarts >= 0)
     config.top_intensity = TopIntensity{options.top_restarts, options.top_period.count()};

@@ -17,11 +17,6 @@ constexpr std::chrono::milliseconds kAwaitStore{1'000};
 // The log has this long to be written, and the other members to take up the record.
 constexpr std::chrono::milliseconds kLinger{100};
 
-struct ReportProgress {
-  std::atomic<bool> is_logged{false};
-  std::promise<bool> is_stored;
-};
-
 std::vector<ChildFault> faults_on_disk(const DataDirectory& files) {
   const auto content = files.read(kCrashFileName);
   if (!content || !*content) return {};
@@ -30,21 +25,36 @@ std::vector<ChildFault> faults_on_disk(const DataDirectory& files) {
 }
 
 // Returns nullopt if the fault does not count against its child.
-std::optional<ChildFault> record_of_fault(const CodeFault& fault, const ServerLayer* server) {
+std::optional<ChildFault> record_of_fault(const CodeFault& fault, const ServerLayer* server,
+                                          Build build) {
   using enum CodeFault::Cause;
   if (!fault.child.supervisor.is_atom()) return std::nullopt;
   // The dispatcher sets a message aside that kills its node, and its server stays in service.
   if (fault.cause == delivery && server->blames_message()) return std::nullopt;
-  // A pool may have any number of ids, and their records would stay.
-  if (fault.cause == request && fault.is_server) return std::nullopt;
+  // Its caller has heard of it, and nothing repeats it.
+  if (fault.cause == call && fault.is_server) return std::nullopt;
 
-  const auto token = fault.cause == request ? ChildFault::kOfRequest
-                                            : static_cast<std::int64_t>(system_random() >> 8);
   return ChildFault{{fault.child.supervisor, fault.child.id},
-                    token,
+                    fault.cause == call ? ChildFault::token_of_call(build)
+                                        : ChildFault::new_token(build, system_random()),
                     fault.cause == first_start ? ChildFault::Kind::killed_in_first_start
                                                : ChildFault::Kind::killed_node,
-                    fault.text};
+                    fault.text()};
+}
+
+std::vector<std::pair<LogLevel, std::string>> lines_of_fault(const StrandFault& signal,
+                                                             const CodeFault& fault) {
+  std::vector<std::pair<LogLevel, std::string>> lines;
+  visit_last_lines(signal.strand, signal.callback, [&](LogLevel level, const std::string& text) {
+    lines.emplace_back(level, log_prefix(signal.strand) + ": " + text);
+  });
+
+  std::vector<StackFrame> stack;
+  visit_frames(signal.frames, [&](const char* file, std::uint64_t offset, const char* symbol) {
+    stack.push_back({file, offset, symbol});
+  });
+  lines.emplace_back(LogLevel::error, fault.line("the program", stack_text(stack)));
+  return lines;
 }
 
 }  // namespace
@@ -66,32 +76,40 @@ void FaultReporter::forget_on_disk(const ChildFault& fault) {
 
 void FaultReporter::report(const StrandFault& signal) {
   const CodeFault fault = CodeFault::in(signal.strand, signal.signal, signal.callback);
-  const auto record = record_of_fault(fault, signal.strand.server());
-  // At the next start, nothing would keep a request's record from being the second of two.
-  const bool needs_disk = record && fault.cause != CodeFault::Cause::request;
+  const auto record = record_of_fault(fault, signal.strand.server(), build_);
+  // At the next start, nothing would keep a call's record from being the second of two.
+  const bool needs_disk = record && fault.cause != CodeFault::Cause::call;
   if (needs_disk) keep_on_disk(*record);
 
-  const auto lines = fault_lines(signal, "the program", stack_text(signal.frames));
-  const auto progress = std::make_shared<ReportProgress>();
-  std::future<bool> is_stored = progress->is_stored.get_future();
-  const auto tell = [=, this](ProcessContext& context) {
-    if (progress->is_logged.exchange(true)) return;
-    for (const auto& [level, text] : lines) context.log(level, text);
+  const auto stored = std::make_shared<std::promise<bool>>();
+  std::future<bool> is_stored = stored->get_future();
+  const auto stored_by = std::chrono::steady_clock::now() + kAwaitStore;
+  on_node([=, this](ProcessContext& context) {
     fail_faulting_call(context, fault);
-    if (!record) return progress->is_stored.set_value(false);
-    composition_.record_fault(context, *record,
-                              [progress](bool stored) { progress->is_stored.set_value(stored); });
-  };
-  driver_.post([this, tell] {
-    node_.workers_ready(Driver::now());
-    node_.run(tell, Driver::now());
+    if (!record) return stored->set_value(false);
+    composition_.record_fault(context, *record, [stored](bool is) { stored->set_value(is); });
   });
 
-  if (is_stored.wait_for(kAwaitStore) == std::future_status::ready && is_stored.get() && needs_disk)
+  const auto lines = lines_of_fault(signal, fault);
+  const auto is_logged = std::make_shared<std::atomic<bool>>(false);
+  on_node([lines, is_logged](ProcessContext& context) {
+    if (!is_logged->exchange(true))
+      for (const auto& [level, text] : lines) context.log(level, text);
+  });
+
+  if (is_stored.wait_until(stored_by) == std::future_status::ready && is_stored.get() && needs_disk)
     forget_on_disk(*record);
-  if (!progress->is_logged.exchange(true))
-    for (const auto& [level, text] : lines) std::cerr << text << '\n';
   std::this_thread::sleep_for(kLinger);
+  if (!is_logged->exchange(true))
+    for (const auto& [level, text] : lines) std::cerr << text << '\n';
+}
+
+// What the children have done so far comes first.
+void FaultReporter::on_node(ProcessWork work) {
+  driver_.post([this, work = std::move(work)] {
+    node_.workers_ready(Driver::now());
+    node_.run(work, Driver::now());
+  });
 }
 
 }  // namespace supervisorring

@@ -18,13 +18,15 @@ namespace supervisorring {
 
 class FaultReporter {
  public:
-  FaultReporter(Driver& driver, Node& node, Composition& composition, const DataDirectory& files)
-      : driver_(driver), node_(node), composition_(composition), files_(files) {}
+  FaultReporter(Driver& driver, Node& node, Composition& composition, const DataDirectory& files,
+                Build build)
+      : driver_(driver), node_(node), composition_(composition), files_(files), build_(build) {}
 
   // On any thread but the node's. It returns when the program may end.
   void report(const StrandFault&);
 
  private:
+  void on_node(ProcessWork);
   void keep_on_disk(const ChildFault&);
   void forget_on_disk(const ChildFault&);
 
@@ -32,6 +34,7 @@ class FaultReporter {
   Node& node_;
   Composition& composition_;
   const DataDirectory& files_;
+  const Build build_;
   std::mutex mutex_;  // guards the file
 };
 

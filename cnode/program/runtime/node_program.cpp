@@ -10,7 +10,6 @@
 #include "program/files/store_change.h"
 #include "program/net/asio.h"
 #include "program/net/listen_address.h"
-#include "program/runtime/fault_handler.h"
 #include "program/runtime/fault_reporter.h"
 #include "program/runtime/log.h"
 #include "program/system/system.h"
@@ -90,7 +89,8 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
       runtime_(pool_),
       list_(std::move(kept.children.file)),
       syncs_(!options.no_sync),
-      handles_faults_(options.handle_faults) {
+      build_(composition.build),
+      probes_(sampler_, [this](ProcessWork work) { on_node(std::move(work)); }) {
   const bool has_database = is_postgres_url(options.store);
   if (options.partitions != "keep-all" && !has_database)
     date_lone_node(kept, composition.ring.self);
@@ -121,9 +121,9 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.has_files = true;
   composition.system_resources = [this] { return sampler_.latest(); };
   composition.http_error = [this] { return http_error_; };
-  os_processes_.push_back(::getpid());
-  if (composition.port && composition.port->os_pid > 0)
-    os_processes_.push_back(composition.port->os_pid);
+  composition.make_worker_probe = [this](std::int64_t os_pid) { return probes_.make(os_pid); };
+  sampler_.watch(::getpid());
+  if (composition.port && composition.port->os_pid > 0) sampler_.watch(composition.port->os_pid);
   composition.marks = std::move(kept.marks);
   composition.is_behind = kept.is_behind;
   composition.damaged_states = kept.damaged_states;
@@ -137,24 +137,25 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition_ = std::make_unique<Composition>(*node_, workers, runtime_, std::move(composition));
 }
 
+void NodeProgram::on_node(ProcessWork work) {
+  driver_.post([this, work = std::move(work)] { node_->run(work, Driver::now()); });
+}
+
 void NodeProgram::start_files() {
-  const auto on_node = [this](std::function<void(ProcessContext&)> work) {
-    driver_.post([this, work = std::move(work)] { node_->run(work, Driver::now()); });
-  };
-  driver_.on_file([this, on_node](const std::string& name, const std::optional<Bytes>& content) {
+  driver_.on_file([this](const std::string& name, const std::optional<Bytes>& content) {
     if (name == kViewFileName || name == kLineageFileName)
       on_node([this, content](ProcessContext& in) { composition_->views_written(in, content); });
   });
   if (states_)
-    states_->start([this, on_node](const std::optional<store::DiskError>& error) {
+    states_->start([this](const std::optional<store::DiskError>& error) {
       on_node([this, error](ProcessContext& in) { composition_->states_written(in, error); });
     });
   if (!list_) return;
   list_->start(
-      [this, on_node](std::int64_t number) {
+      [this](std::int64_t number) {
         on_node([this, number](ProcessContext& in) { composition_->list_written(in, number); });
       },
-      [on_node](const std::string& line) {
+      [this](const std::string& line) {
         on_node([line](ProcessContext& context) { context.log(LogLevel::warning, line); });
       },
       syncs_ ? std::chrono::milliseconds(0) : MapFile::kGather);
@@ -278,10 +279,9 @@ void NodeProgram::serve_http_when_possible(const std::string& address) {
 int NodeProgram::run(DataDirectory& files, std::chrono::milliseconds grace) {
   for (const std::string& warning : warnings_) node_->log(LogLevel::warning, warning);
   start_files();
-  sampler_.start(files.path(), os_processes_);
-  FaultReporter reporter(driver_, *node_, *composition_, files);
+  sampler_.start(files.path());
+  FaultReporter reporter(driver_, *node_, *composition_, files, build_);
   runtime_.set_on_fault([&reporter](const StrandFault& fault) { reporter.report(fault); });
-  if (handles_faults_) install_fault_handler();
   const int status = driver_.run(*node_, &files, &pool_);
   composition_->flush();
   list_.reset();

@@ -15,6 +15,7 @@
 #include "program/net/join_names.h"
 #include "program/runtime/driver.h"
 #include "program/runtime/resource_sampler.h"
+#include "program/runtime/worker_probes.h"
 #include "storage/libpq/postgres_connection.h"
 #include "supervisorring/cnode.h"
 
@@ -56,6 +57,7 @@ class NodeProgram {
  private:
   class HttpRetry;
 
+  void on_node(ProcessWork);  // from any thread
   void start_files();
   DatabaseOptions connect_database(const CNodeOptions&, const KeptRing&);
   void from_database(postgres::Purpose, sql::Event);
@@ -67,9 +69,10 @@ class NodeProgram {
   NativeRuntime runtime_;
   std::unique_ptr<MapFile> list_;
   std::unique_ptr<StateFile> states_;
-  const bool syncs_, handles_faults_;
-  std::vector<pid_t> os_processes_;  // this program, and its BEAM if it has one
+  const bool syncs_;
+  const Build build_;
   ResourceSampler sampler_;
+  WorkerProbes probes_;
   std::unique_ptr<Composition> composition_;
   std::unique_ptr<Node> node_;  // goes early: its processes refer to the composition
   std::unique_ptr<HttpServer> http_;

@@ -28,9 +28,8 @@ ResourceUsage disk_bytes_of(const std::string& directory) {
 
 }  // namespace
 
-void ResourceSampler::start(std::string directory, std::vector<pid_t> processes) {
-  std::thread([latest = latest_, stop = stop_.get_token(), directory = std::move(directory),
-               processes = std::move(processes)] {
+void ResourceSampler::start(std::string directory) {
+  std::thread([latest = latest_, stop = stop_.get_token(), directory = std::move(directory)] {
     std::condition_variable_any pause;
     while (!stop.stop_requested()) {
       SystemResources sample{.disk_bytes = disk_bytes_of(directory),
@@ -40,13 +39,26 @@ void ResourceSampler::start(std::string directory, std::vector<pid_t> processes)
       std::erase_if(sample.superseded, [](const std::string& folder) {
         return ::access((folder + "/lock").c_str(), F_OK) == 0;
       });
+      std::unique_lock lock(latest->mutex);
+      const std::vector<pid_t> processes = latest->processes;
+      lock.unlock();
       for (const pid_t process : processes)
         sample.descriptors = fuller_of(sample.descriptors, os::descriptors_of(process));
-      std::unique_lock lock(latest->mutex);
+      lock.lock();
       latest->sample = sample;
       pause.wait_for(lock, stop, kResourceSampleInterval, [] { return false; });
     }
   }).detach();
+}
+
+void ResourceSampler::watch(pid_t process) {
+  const std::lock_guard lock(latest_->mutex);
+  latest_->processes.push_back(process);
+}
+
+void ResourceSampler::forget(pid_t process) {
+  const std::lock_guard lock(latest_->mutex);
+  std::erase(latest_->processes, process);
 }
 
 SystemResources ResourceSampler::latest() const {

@@ -21,7 +21,10 @@ class ResourceSampler {
   ~ResourceSampler() { stop_.request_stop(); }
 
   // Call it once.
-  void start(std::string directory, std::vector<pid_t> processes);
+  void start(std::string directory);
+  // The descriptors are those of the watched process that is closest to its limit.
+  void watch(pid_t);
+  void forget(pid_t);
   // Any thread may call it.
   SystemResources latest() const;
 
@@ -29,6 +32,7 @@ class ResourceSampler {
   struct Latest {
     std::mutex mutex;
     SystemResources sample;
+    std::vector<pid_t> processes;
   };
   const std::shared_ptr<Latest> latest_ = std::make_shared<Latest>();
   std::stop_source stop_;

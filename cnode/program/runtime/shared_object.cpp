@@ -3,7 +3,10 @@
 #include <dlfcn.h>
 
 #include <algorithm>
+#include <boost/container_hash/hash.hpp>
+#include <cfenv>
 #include <cstdlib>
+#include <cstring>
 #include <exception>
 #include <fstream>
 #include <iostream>
@@ -25,8 +28,35 @@ std::string loader_error() {
   return text == nullptr ? "unknown error" : text;
 }
 
+// Programs that a worker runs were not built for the sanitizer that this one has preloaded.
+void hide_sanitizer() {
+  const void* const symbol = ::dlsym(RTLD_DEFAULT, "__sanitizer_set_report_path");
+  const char* const preloaded = std::getenv("LD_PRELOAD");
+  Dl_info runtime{};
+  if (symbol == nullptr || preloaded == nullptr || ::dladdr(symbol, &runtime) == 0) return;
+
+  std::string others = preloaded;
+  if (const auto at = others.find(runtime.dli_fname); at != std::string::npos)
+    ::setenv("LD_PRELOAD", others.erase(at, std::strlen(runtime.dli_fname)).c_str(), 1);
+}
+
 void* open_workers(const std::string& file) {
-  return ::dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
+  hide_sanitizer();
+  // A library that is linked with -ffast-math has the processor take the smallest numbers for zero.
+  std::fenv_t arithmetic{};
+  (void)std::fegetenv(&arithmetic);
+  void* const handle = ::dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
+  (void)std::fesetenv(&arithmetic);
+  return handle;
+}
+
+std::size_t with_content_of(const std::string& file, std::size_t hash) {
+  std::string piece(std::size_t{1} << 20, '\0');
+  for (std::ifstream in(file, std::ios::binary); in;) {
+    const auto count = in.read(piece.data(), std::ssize(piece)).gcount();
+    boost::hash_combine(hash, std::hash<std::string_view>()({piece.data(), std::size_t(count)}));
+  }
+  return hash;
 }
 
 // A flag that changes the types of libstdc++ leaves its trace in the file's mangled names.
@@ -115,8 +145,15 @@ Result<std::string> WorkerLibraries::load(const std::string& path) {
     const auto names = load_workers_file(file, registry_);
     if (!names) return Error{names.error()};
     for (const std::string& name : *names) note(name, file);
+    hash_ = with_content_of(file, hash_);
   }
   return path;
+}
+
+Build WorkerLibraries::build() const {
+  if (registry_.empty()) return Build::any;
+  const std::size_t hash = hash_ != 0 ? hash_ : with_content_of("/proc/self/exe", 0);
+  return Build{static_cast<std::uint32_t>(hash) | 1};
 }
 
 ExitStatus run_test_library(const std::string& file, std::vector<std::string> arguments) {

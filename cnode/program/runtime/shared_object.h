@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "placement/owners/child_faults.h"
 #include "supervisorring/exit_status.h"
 #include "supervisorring/result.h"
 #include "supervisorring/worker.h"
@@ -20,6 +21,8 @@ class WorkerLibraries {
   // The path, or one line that says why not.
   Result<std::string> load(const std::string& path);
 
+  // Goes by the content of the loaded files, or by that of the program if it has the classes.
+  Build build() const;
   // Returns the file whose class is used, for each registered name.
   const std::map<std::string, std::string>& files_by_name() const { return files_by_name_; }
   // Returns a line for each registration that has replaced another.
@@ -31,6 +34,7 @@ class WorkerLibraries {
   WorkerRegistry& registry_;
   std::map<std::string, std::string> files_by_name_;
   std::vector<std::string> warnings_;
+  std::size_t hash_ = 0;  // of the loaded files
 };
 
 // Runs the `main` of a library that is linked with scripts/test-entry.c, and exits with its result.

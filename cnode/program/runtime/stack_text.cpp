@@ -11,6 +11,7 @@
 #include <chrono>
 #include <csignal>
 #include <cstdint>
+#include <filesystem>
 #include <map>
 #include <sstream>
 #include <vector>
@@ -30,30 +31,16 @@ using StackClock = std::chrono::steady_clock;
 constexpr std::chrono::milliseconds kFindNamesWithin{700};
 constexpr std::size_t kLongestFunctionName = 100;  // Those of templates fill pages.
 
-struct StackFrame {
+struct NamedFrame {
   std::string file, offset;
-  std::string name = {};  // the function and its line, as far as they are known
+  std::string name;  // the function and its line, as far as they are known
 
+  explicit NamedFrame(const StackFrame& frame)
+      : file(frame.file),
+        offset((std::ostringstream() << "0x" << std::hex << frame.offset).str()),
+        name(demangled(frame.symbol.c_str()).substr(0, kLongestFunctionName)) {}
   std::string address() const { return file.substr(file.rfind('/') + 1) + "+" + offset; }
 };
-
-std::vector<StackFrame> locate_frames(std::span<void* const> frames) {
-  std::vector<StackFrame> located;
-  for (void* const frame : frames) {
-    Dl_info info{};
-    if (::dladdr(frame, &info) == 0) info = {};
-
-    // All but the first are return addresses, which may belong to the next line.
-    std::ostringstream offset;
-    offset << "0x" << std::hex
-           << reinterpret_cast<std::uintptr_t>(frame) -
-                  reinterpret_cast<std::uintptr_t>(info.dli_fbase) - (located.empty() ? 0 : 1);
-    const std::string name = info.dli_sname != nullptr ? demangled(info.dli_sname) : "";
-    located.push_back({info.dli_fname != nullptr ? info.dli_fname : "", offset.str(),
-                       name.substr(0, kLongestFunctionName)});
-  }
-  return located;
-}
 
 // Returns what the program has printed by the deadline.
 std::string output_of(std::vector<std::string> words, StackClock::time_point deadline) {
@@ -92,15 +79,15 @@ std::string output_of(std::vector<std::string> words, StackClock::time_point dea
 }
 
 // addr2line prints two lines for each address: the function, and FILE:LINE. It has ?? for neither.
-void name_frames(const std::string& file, const std::vector<StackFrame*>& frames,
+void name_frames(const std::string& file, const std::vector<NamedFrame*>& frames,
                  StackClock::time_point deadline) {
   std::vector<std::string> words{"addr2line",   "--demangle", "--functions",
                                  "--basenames", "-e",         file};
-  for (const StackFrame* const frame : frames) words.push_back(frame->offset);
+  for (const NamedFrame* const frame : frames) words.push_back(frame->offset);
 
   std::istringstream lines(output_of(std::move(words), deadline));
   std::string function, line;
-  for (StackFrame* const frame : frames) {
+  for (NamedFrame* const frame : frames) {
     if (!std::getline(lines, function) || !std::getline(lines, line)) return;
     // Without debug information, it takes the nearest symbol however far that is.
     if (function.starts_with('?') || (line.ends_with('?') && !frame->name.empty())) continue;
@@ -109,38 +96,56 @@ void name_frames(const std::string& file, const std::vector<StackFrame*>& frames
   }
 }
 
-std::string joined_frames(const std::vector<StackFrame>& frames, bool with_names) {
-  std::string text;
-  for (const StackFrame& frame : frames) {
-    if (!text.empty()) text += " <- ";
-    const bool has_name = with_names && !frame.name.empty();
-    text += has_name ? frame.name + " (" + frame.address() + ")" : frame.address();
-  }
-  return text;
-}
-
 }  // namespace
 
-std::string stack_addresses(std::span<void* const> frames) {
-  return joined_frames(locate_frames(frames), false);
+void visit_frames(std::span<void* const> addresses,
+                  const std::function<void(const char*, std::uint64_t, const char*)>& visit) {
+  for (void* const& address : addresses) {
+    Dl_info info{};
+    if (::dladdr(address, &info) == 0) info = {};
+
+    // All but the first are return addresses, which may belong to the next line.
+    visit(info.dli_fname != nullptr ? info.dli_fname : "",
+          reinterpret_cast<std::uintptr_t>(address) -
+              reinterpret_cast<std::uintptr_t>(info.dli_fbase) -
+              (&address == addresses.data() ? 0 : 1),
+          info.dli_sname != nullptr ? info.dli_sname : "");
+  }
 }
 
-std::string stack_text(std::span<void* const> frames) {
-  std::vector<StackFrame> located = locate_frames(frames);
+std::string stack_key(std::span<const StackFrame> frames) {
+  std::string key;
+  for (const StackFrame& frame : frames) {
+    std::error_code has_no_file;
+    const auto changed = std::filesystem::last_write_time(frame.file, has_no_file);
+    key += NamedFrame(frame).address() + "@" +
+           std::to_string(static_cast<std::int64_t>(changed.time_since_epoch().count())) + " ";
+  }
+  return key;
+}
+
+std::string stack_text(std::span<const StackFrame> frames) {
+  std::vector<NamedFrame> located(frames.begin(), frames.end());
 
   // The system's debug information would use up the time.
-  std::map<std::string, std::vector<StackFrame*>> by_file;
-  for (StackFrame& frame : located)
+  std::map<std::string, std::vector<NamedFrame*>> by_file;
+  for (NamedFrame& frame : located)
     if (!frame.file.empty() && frame.file.find("/libc.so") == std::string::npos &&
         frame.file.find("/libstdc++.so") == std::string::npos)
       by_file[frame.file].push_back(&frame);
 
   // The innermost frames matter most.
   const auto deadline = StackClock::now() + kFindNamesWithin;
-  for (const StackFrame& frame : located)
+  for (const NamedFrame& frame : located)
     if (const auto file = by_file.extract(frame.file))
       name_frames(file.key(), file.mapped(), deadline);
-  return joined_frames(located, true);
+
+  std::string text;
+  for (const NamedFrame& frame : located) {
+    if (!text.empty()) text += " <- ";
+    text += frame.name.empty() ? frame.address() : frame.name + " (" + frame.address() + ")";
+  }
+  return text;
 }
 
 }  // namespace supervisorring

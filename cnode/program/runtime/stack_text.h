@@ -1,15 +1,22 @@
-// Turns the frames of a fault into text for the log. It runs in a process that is about to end.
+// Turns the frames of a fault into text for the log.
 #pragma once
 
+#include <cstdint>
+#include <functional>
 #include <span>
 #include <string>
 
+#include "worker/remote/fault_record.h"
+
 namespace supervisorring {
 
-// Returns each frame as FILE+0xOFFSET, which is the same in every process of one build.
-std::string stack_addresses(std::span<void* const> frames);
-// Puts the function, and with debug information the source line, before each address. It runs
-// addr2line for that, which has most of a second. Without that tool only exported names are known.
-std::string stack_text(std::span<void* const> frames);
+// Visits the fields of a StackFrame for each address of this process. It does not allocate.
+void visit_frames(std::span<void* const> addresses,
+                  const std::function<void(const char*, std::uint64_t, const char*)>& visit);
+// Returns a text that is the same for equal stacks, as long as their files do not change.
+std::string stack_key(std::span<const StackFrame>);
+// Returns each frame as FILE+0xOFFSET, after its function and source line if those are known. It
+// runs addr2line for that, which has most of a second. Without it only exported names are known.
+std::string stack_text(std::span<const StackFrame>);
 
 }  // namespace supervisorring

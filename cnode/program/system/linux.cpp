@@ -157,6 +157,11 @@ std::int64_t resident_bytes() {
   return resident * ::sysconf(_SC_PAGESIZE);
 }
 
+std::uint64_t private_bytes_of(pid_t process) {
+  const std::string status = read_proc_file("/proc/" + std::to_string(process) + "/status");
+  return std::strtoull(line_after(status, "RssAnon:").value_or("").c_str(), nullptr, 10) << 10;
+}
+
 namespace {
 
 // Returns 0 without a quota, which version 2 writes as "max" and version 1 as -1.
@@ -219,6 +224,8 @@ void limit_backoff(int socket) {
 void set_timer_slack(std::chrono::nanoseconds slack) { ::prctl(PR_SET_TIMERSLACK, slack.count()); }
 
 void die_with_parent() { ::prctl(PR_SET_PDEATHSIG, SIGKILL); }
+
+void volunteer_for_oom_kill() { std::ofstream("/proc/self/oom_score_adj") << 1000; }
 
 void tune_allocator() {
 #ifdef __GLIBC__

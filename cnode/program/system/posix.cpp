@@ -60,6 +60,7 @@ std::string network_namespace_id() { return {}; }
 ResourceUsage container_memory(const std::string& /*root*/) { return {}; }
 ResourceUsage descriptors_of(pid_t /*process*/) { return {}; }
 std::int64_t resident_bytes() { return 0; }
+std::uint64_t private_bytes_of(pid_t /*process*/) { return 0; }
 bool is_statically_linked() { return false; }
 
 unsigned usable_cores(const std::string& /*root*/) {
@@ -75,6 +76,7 @@ void set_pipe_size(int /*pipe*/, int /*bytes*/) {}
 void limit_backoff(int /*socket*/) {}
 void set_timer_slack(std::chrono::nanoseconds /*slack*/) {}
 void die_with_parent() {}
+void volunteer_for_oom_kill() {}
 void tune_allocator() {}
 void ignore_name_service_modules() {}
 

@@ -44,6 +44,8 @@ ResourceUsage container_memory(const std::string& root = "");
 // of a cgroup is rounded up. `root` is as above.
 unsigned usable_cores(const std::string& root = "");
 std::int64_t resident_bytes();
+// Returns what that process has in memory, without the pages of files.
+std::uint64_t private_bytes_of(pid_t process);
 bool is_statically_linked();
 ThreadProbe thread_probe();
 
@@ -57,6 +59,8 @@ void limit_backoff(int socket);
 void set_timer_slack(std::chrono::nanoseconds slack);
 // Has this process killed when its parent exits.
 void die_with_parent();
+// Has the kernel end this process first when memory runs out.
+void volunteer_for_oom_kill();
 // Makes malloc return the memory of a burst of large messages.
 void tune_allocator();
 // Looks hosts and users up without the modules that nsswitch.conf names.

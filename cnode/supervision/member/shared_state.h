@@ -107,8 +107,8 @@ struct SupervisionState {
   OwnerResolver resolver{ring, settings, peers, views, supervisors, draining, weights, faults};
   SpecWriter spec_writer{ring, peers, supervisors, views, resolver};
   MemberClocks clocks{settings, peers, views, supervisors};
-  Dispatcher dispatcher{settings,    clocks,   peers,        views,
-                        supervisors, resolver, stores.store, faults};
+  Dispatcher dispatcher{settings, clocks,       peers,  views, supervisors,
+                        resolver, stores.store, faults, native};
   Committer committer{supervisors, dispatcher, stores.store};
 
   // Call it before the node starts.

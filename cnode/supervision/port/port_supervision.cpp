@@ -33,20 +33,28 @@ std::vector<Term> sorted(const Term& list) {
 }
 
 // A BEAM that owns no child of the supervisor shows the quarantine of those that do.
-bool would_run_as_cpp(const SupervisionState& all, const ChildKey& child) {
-  const SupervisorState* const sup = all.find(child.supervisor);
+bool has_class_of(const SupervisionState& all, const SupervisorState* sup, const ChildKey& child) {
   if (sup == nullptr) return !all.workers.empty();
-  const OwnerSet& owners = sup->flags.members;
-  const bool is_left_out = owners.kind == OwnerSet::Kind::listed &&
-                           std::ranges::count(owners.nodes, all.ring.self()) == 0;
-  if (is_left_out || owners.kind == OwnerSet::Kind::native) return true;
-
   if (sup->is_unlisted(child.id))
     return has_class_for(all.workers, sup->flags.on_demand->spec_for(child.id));
   if (const auto view = sup->local ? sup->local->find(child.id) : std::nullopt)
     return has_class_for(all.workers, view->spec);
   const SharedSpec spec = sup->manager ? sup->manager->names().spec_of(child.id) : SharedSpec();
   return spec ? has_class_for(all.workers, *spec) : !all.workers.empty();
+}
+
+// A member that cannot own the child leaves the verdict to those that can, while there are any.
+ChildFaults::Concern concern_of(SupervisionState& all, const ChildKey& child) {
+  using enum ChildFaults::Concern;
+  SupervisorState* const sup = all.find(child.supervisor);
+  if (sup != nullptr) {
+    const OwnerSet& owners = sup->flags.members;
+    const bool is_left_out = owners.kind == OwnerSet::Kind::listed &&
+                             std::ranges::count(owners.nodes, all.ring.self()) == 0;
+    if (is_left_out || owners.kind == OwnerSet::Kind::native)
+      return all.resolver.nobody_holds(*sup) ? every_build : none;
+  }
+  return has_class_of(all, sup, child) ? own_build : none;
 }
 
 std::vector<Term> ascending(const LwwSet& set) {
@@ -78,8 +86,8 @@ PortSupervision::PortSupervision(Node& node, Supervision& supervision,
       beam_(node, *attach_),
       requests_(node, beam_, leave_) {
   supervision_.state()->set_host(beam_, beam_);
-  supervision_.state()->faults.set_runs_as_cpp(
-      [this](const ChildKey& child) { return would_run_as_cpp(*supervision_.state(), child); });
+  supervision_.state()->faults.set_concern(
+      [this](const ChildKey& child) { return concern_of(*supervision_.state(), child); });
   before_ = kept_sets(*attach_);
   node.stand_in(atom("Elixir.NanoRing"), attach_->nano_ring);
   node.stand_in(kSuperSupName, attach_->super_sup);
@@ -90,10 +98,11 @@ PortSupervision::PortSupervision(Node& node, Supervision& supervision,
 }
 
 void PortSupervision::use_worker_processes(WorkerRegistry& registry,
-                                           WorkerProcesses::HasLibraries has_libraries) {
+                                           WorkerProcesses::HasLibraries has_libraries,
+                                           MakeWorkerProbe make_probe) {
   SupervisionState& all = *supervision_.state();
-  workers_ =
-      std::make_unique<WorkerProcesses>(node_, all.native, registry, all.faults, has_libraries);
+  workers_ = std::make_unique<WorkerProcesses>(node_, all.native, registry, all.faults,
+                                               has_libraries, std::move(make_probe));
   beam_.workers = workers_.get();
   node_.define_function(
       "supervisorring", "reload", 0,

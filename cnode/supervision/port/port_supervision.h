@@ -26,7 +26,8 @@ class PortSupervision {
   PortSupervision(Node&, Supervision&, std::shared_ptr<const PortAttach> attach, Leave leave);
 
   // Has the C++ children run in worker processes, whose classes go into `registry`.
-  void use_worker_processes(WorkerRegistry& registry, WorkerProcesses::HasLibraries);
+  void use_worker_processes(WorkerRegistry& registry, WorkerProcesses::HasLibraries,
+                            MakeWorkerProbe);
   const WorkerProcesses* workers() const { return workers_.get(); }
 
   // In the membership's process, after each change of its sets or of the view.

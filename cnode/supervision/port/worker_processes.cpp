@@ -20,9 +20,6 @@ constexpr Duration kShortWorkerLife = seconds(1);
 constexpr Duration kLoadAgainAfter = seconds(5);
 // The children of a process that is replaced have this long to terminate.
 constexpr Duration kWorkersStopWithin = seconds(2);
-// It may write a core file first, or a library's own signal handler may keep it alive.
-constexpr Duration kFaultedProcessEndsWithin = seconds(30);
-constexpr std::size_t kMaxKnownStacks = 32;
 
 Term key_of_group(const Worker& worker) {
   return worker.options.own_process ? worker.module : Term();
@@ -32,21 +29,25 @@ std::string name_of_group(const Term& key) {
   return key.is_nil() ? "the worker process" : "the worker process of " + to_text(key, 200);
 }
 
-// The other requests of a server are innocent if one request is to blame, and are repeated.
+// The other requests of a server are innocent if one call is to blame, and are repeated. A cast or
+// a message may be the server's own, and then comes again with each activation.
 Term reason_of_culprit(const CodeFault& fault) {
-  return fault.is_server && fault.cause == CodeFault::Cause::request
-             ? lost::as_bystander()
-             : lost::by_own_fault(fault.text);
+  if (fault.is_server && fault.cause == CodeFault::Cause::call) return lost::as_bystander();
+  return fault.is_server && fault.cause == CodeFault::Cause::message
+             ? lost::as_suspect(fault.text())
+             : lost::by_own_fault(fault.text());
 }
 
 }  // namespace
 
 WorkerProcesses::WorkerProcesses(Node& node, NativeRuntime& runtime, WorkerRegistry& registry,
-                                 ChildFaults& faults, HasLibraries has_libraries)
+                                 ChildFaults& faults, HasLibraries has_libraries,
+                                 MakeWorkerProbe make_probe)
     : node_(node),
       runtime_(runtime),
       registry_(registry),
       faults_(faults),
+      make_probe_(std::move(make_probe)),
       knows_classes_(has_libraries == HasLibraries::no),
       has_loaded_(knows_classes_) {
   runtime.set_remote(*this);
@@ -168,10 +169,14 @@ void WorkerProcesses::handle_up(ProcessContext& context, const Term& details) {
   fresh.since = context.time().now;
   fresh.port = details.at("port");
   fresh.os_pid = details.at("os_pid").to_int64();
+  fresh.probe = make_probe_(fresh.os_pid);
   fresh.error.clear();
 
   runtime_.impl().ensure_janitor(context);
-  send(fresh.port, tuple(atom("hello"), runtime_.impl().control, Term::map(known_stacks_)));
+  send(fresh.port, tuple(atom("hello"), runtime_.impl().control));
+  send(fresh.port, tuple(atom("fault_record"), binary(fresh.probe->record_name())));
+  if (!allows_core_) send(fresh.port, tuple(atom("no_core")));
+  turn_back_calls(runtime_.impl().turns_back_calls_until);
   const RingTime& time = *context.ring_time();
   if (time.is_permanent()) time_is(time.at(context.time()) - context.time().wall, time.doubt());
   read_lease_is(context.read_lease_end());
@@ -182,6 +187,7 @@ void WorkerProcesses::handle_up(ProcessContext& context, const Term& details) {
 
 void WorkerProcesses::take_classes(ProcessContext& context, const Term& details) {
   registry_ = classes_in(details.at("classes"));
+  faults_.set_build(static_cast<Build>(details.at("build").to_int64()));
   knows_classes_ = has_loaded_ = true;
   modules_.clear();
 
@@ -193,10 +199,27 @@ void WorkerProcesses::take_classes(ProcessContext& context, const Term& details)
 }
 
 void WorkerProcesses::handle_gone(ProcessContext& context, Group& gone, const std::string& why) {
+  const Phase before = std::exchange(gone.phase, Phase::ending);
+  if (before != Phase::up && before != Phase::stopping)
+    return handle_end(context, gone, before, why, std::nullopt);
+
+  gone.probe->examine(context, [=, this, &gone](ProcessContext& own, const auto& fault) {
+    handle_end(own, gone, before, why, fault);
+  });
+}
+
+void WorkerProcesses::handle_end(ProcessContext& context, Group& gone, Phase before,
+                                 const std::string& why, const std::optional<CodeFault>& fault) {
   const Instant now = context.time().now;
   const std::string text = name_of_group(gone.key) + " " + why;
-  const Phase before = gone.phase;
+  const bool has_culprit = fault && fault->pid.is_pid();
+  const bool is_unexplained = before == Phase::up && !has_culprit;
   gone.start_at = now;
+  gone.port = Term();
+  if (has_culprit || is_unexplained) {
+    ++crashes_;
+    if (std::exchange(allows_core_, false)) send_to_all(tuple(atom("no_core")));
+  }
 
   if (before == Phase::loading && !gone.is_stale) {
     if (std::exchange(gone.error, text) != text)
@@ -204,22 +227,21 @@ void WorkerProcesses::handle_gone(ProcessContext& context, Group& gone, const st
     gone.start_at = now + kLoadAgainAfter;
     if (gone.key.is_nil())
       for (const RpcDone& done : std::exchange(reloads_, {})) done(error_answer(binary(text)));
-  } else if (before == Phase::up) {
+  } else if (is_unexplained) {
     context.log(LogLevel::error, text + ", and no callback is to blame; its children restart");
-    ++crashes_;
     gone.short_lives = now - gone.since < kShortWorkerLife ? gone.short_lives + 1 : 0;
   }
 
-  const Term reason = before == Phase::up ? lost::as_suspect(text) : lost::as_bystander();
-  lose_children(context, gone, [&](const Term&) { return reason; });
+  const Term reason = is_unexplained ? lost::as_suspect(text) : lost::as_bystander();
+  if (has_culprit) blame(context, gone, *fault);
+  else lose_children(context, gone, [&](const Term&) { return reason; });
   gone.stubs.clear();
   for (const auto& [pid, since] : std::exchange(gone.dying, {}))
     runtime_.impl().release(context, pid);
   calls_of_ended_.add(std::exchange(gone.figures, {}).calls);
 
   gone.phase = Phase::down;
-  gone.port = Term();
-  if (before != Phase::up || gone.short_lives < kShortWorkerLives) start_if_due(gone, now);
+  if (!is_unexplained || gone.short_lives < kShortWorkerLives) start_if_due(gone, now);
 }
 
 // A stub may end before its turn, but then its work is dropped with it.
@@ -234,16 +256,11 @@ void WorkerProcesses::lose_children(ProcessContext& context, Group& group,
 void WorkerProcesses::handle_news(ProcessContext& context, Group& sender, const Term& news) {
   if (sender.phase == Phase::ending) return;
   if (news.is_tagged("child", 3)) return handle_event(context, sender, news[1], news[2]);
-  if (news.is_tagged("fault", 2)) return handle_fault(context, sender, CodeFault::from(news[1]));
 
   if (news.is_tagged("figures", 2)) {
     sender.figures = WorkerFigures::from(news);
   } else if (news.is_tagged("cast_dropped", 3)) {
     runtime_.impl().cast_dropped({news[1], news[2]}, context.time().now);
-  } else if (news.is_tagged("stack", 3)) {
-    if (known_stacks_.size() == kMaxKnownStacks) known_stacks_.erase(known_stacks_.begin());
-    std::erase_if(known_stacks_, [&](const Term::Pair& known) { return known.first == news[1]; });
-    known_stacks_.emplace_back(news[1], news[2]);
   }
 }
 
@@ -262,19 +279,23 @@ void WorkerProcesses::handle_event(ProcessContext& context, Group& sender, const
     });
 }
 
-void WorkerProcesses::handle_fault(ProcessContext& context, Group& faulted,
-                                   const CodeFault& fault) {
-  ++crashes_;
-  faulted.phase = Phase::ending;
-  faulted.since = context.time().now;
-  if (fault.cause == CodeFault::Cause::first_start || fault.cause == CodeFault::Cause::other)
-    faults_.note(context, {{fault.child.supervisor, fault.child.id},
-                           static_cast<std::int64_t>(context.random() >> 8),
-                           fault.cause == CodeFault::Cause::first_start
-                               ? ChildFault::Kind::killed_in_first_start
-                               : ChildFault::Kind::killed_node,
-                           fault.text});
+void WorkerProcesses::blame(ProcessContext& context, Group& faulted, const CodeFault& fault) {
+  using enum CodeFault::Cause;
+  // The record has no room for a large id.
+  const auto stub = faulted.stubs.find(fault.pid);
+  const auto& [supervisor, id] = stub != faulted.stubs.end() ? stub->second->child() : fault.child;
+  const ChildKey culprit{supervisor, id};
+  if (fault.cause == first_start || fault.cause == other)
+    faults_.note(context, {culprit, ChildFault::new_token(faults_.build(), context.random()),
+                           fault.cause == first_start ? ChildFault::Kind::killed_in_first_start
+                                                      : ChildFault::Kind::killed_node,
+                           fault.text()});
+  else if (fault.is_server && fault.cause != delivery)
+    faults_.request_faulted(culprit, fault.text(), ChildFaults::HasCaller{fault.cause == call},
+                            context.time().now);
 
+  // The caller of a plain child gets the reason from the proxy's exit.
+  if (fault.is_server) fail_faulting_call(context, fault);
   lose_children(context, faulted, [&](const Term& pid) {
     if (pid == fault.pid) return reason_of_culprit(fault);
 
@@ -282,7 +303,7 @@ void WorkerProcesses::handle_fault(ProcessContext& context, Group& faulted,
     const SupervisedChild& child = faulted.stubs.at(pid)->child();
     const bool has_called =
         std::ranges::count(fault.waiting.elements(), tuple(child.supervisor, child.id)) > 0;
-    return has_called ? lost::as_suspect(fault.text) : lost::as_bystander();
+    return has_called ? lost::as_suspect(fault.text()) : lost::as_bystander();
   });
 }
 
@@ -292,13 +313,17 @@ void WorkerProcesses::tick(ProcessContext& context) {
   const Instant now = context.time().now;
   for (auto& [key, each] : groups_) {
     start_if_due(each, now);
-    if ((each.phase == Phase::stopping && now - each.since >= kWorkersStopWithin) ||
-        (each.phase == Phase::ending && now - each.since >= kFaultedProcessEndsWithin))
-      end_process(each);
-    if (!must_end_runaway(each, now)) continue;
+    if (each.phase == Phase::stopping && now - each.since >= kWorkersStopWithin) end_process(each);
+    if (each.phase != Phase::up) continue;
 
-    context.log(LogLevel::warning,
-                name_of_group(key) + " is replaced, since the code of a killed child still runs");
+    std::string why;
+    if (must_end_runaway(each, now)) why = "the code of a killed child still runs";
+    if (const WorkerMemory memory = each.probe->memory(); memory.threatens_container())
+      why = "it holds " + std::to_string(memory.own >> 20) + " MiB of the container's " +
+            std::to_string(memory.container.limit >> 20) + ", which is nearly full";
+    if (why.empty()) continue;
+
+    context.log(LogLevel::warning, name_of_group(key) + " is replaced, since " + why);
     replace(context, each);
   }
 }
@@ -307,7 +332,7 @@ void WorkerProcesses::tick(ProcessContext& context) {
 bool WorkerProcesses::must_end_runaway(const Group& group, Instant now) const {
   const auto is_overdue = [now](const auto& each) { return now - each.second >= kRunawayAfter; };
   const auto is_server = [](const auto& each) { return each.second->is_server(); };
-  return group.phase == Phase::up && std::ranges::any_of(group.dying, is_overdue) &&
+  return std::ranges::any_of(group.dying, is_overdue) &&
          std::ranges::all_of(group.stubs, is_server);
 }
 
@@ -315,7 +340,7 @@ void WorkerProcesses::reload(ProcessContext& context, RpcDone done) {
   reloads_.push_back(std::move(done));
   knows_classes_ = false;
   modules_.clear();
-  known_stacks_.clear();
+  allows_core_ = true;
 
   group(Term());
   for (auto& [key, each] : groups_) {
@@ -343,18 +368,30 @@ void WorkerProcesses::end_process(Group& group) {
 
 // ---- what the member tells and shows ---------------------------------------------------------
 
+void WorkerProcesses::send_to_all(const Term& input) {
+  for (const auto& [key, each] : groups_)
+    if (each.port.is_pid()) send(each.port, input);
+}
+
 void WorkerProcesses::time_is(std::chrono::microseconds correction,
                               std::chrono::microseconds doubt) {
-  for (const auto& [key, each] : groups_)
-    if (each.port.is_pid())
-      send(each.port, tuple(atom("time"), integer(correction.count()), integer(doubt.count())));
+  send_to_all(tuple(atom("time"), integer(correction.count()), integer(doubt.count())));
 }
 
 // The processes of one machine have the same steady clock.
 void WorkerProcesses::read_lease_is(Instant end) {
-  for (const auto& [key, each] : groups_)
-    if (each.port.is_pid())
-      send(each.port, tuple(atom("read_lease"), integer(end.time_since_epoch().count())));
+  send_to_all(tuple(atom("read_lease"), integer(end.time_since_epoch().count())));
+}
+
+void WorkerProcesses::turn_back_calls(Instant until) {
+  send_to_all(tuple(atom("turn_back_calls"), integer(until.time_since_epoch().count())));
+}
+
+bool WorkerProcesses::has_open_calls() const {
+  return std::ranges::any_of(groups_, [this](const auto& each) {
+    return each.second.port.is_pid() &&
+           each.second.figures.no_calls_until != runtime_.impl().turns_back_calls_until;
+  });
 }
 
 Term WorkerProcesses::status() const {

@@ -7,13 +7,12 @@
 //     down -> loading -> up -> stopping -> ending -> down
 //
 // It is `stopping` while its children terminate for a reload or because of a runaway, and `ending`
-// when they are gone, or one has faulted. It can also die in any phase.
+// when they are gone. It can also die in any phase, and is then `ending` while its fault is read.
 //
 // Invariants:
 // 1. A child starts only in a process that is `up`. Until then its start waits, before it has a
 //    proxy.
-// 2. A process that is neither `up` nor `stopping` has no stubs, or they have been told to end. So
-//    nothing that it sends after a fault reaches the store.
+// 2. A process that is `down` or `loading` has no stubs.
 // 3. A successor starts only when its predecessor is gone, since they would compete for file locks.
 #pragma once
 
@@ -26,7 +25,7 @@
 
 #include "otp/node/node.h"
 #include "placement/owners/child_faults.h"
-#include "worker/child/fault.h"
+#include "supervision/port/worker_probe.h"
 #include "worker/child/native_process.h"
 #include "worker/remote/worker_messages.h"
 
@@ -41,7 +40,8 @@ class WorkerProcesses final : public RemoteWorkers {
  public:
   // The classes are written to `registry`. With libraries, the BEAM has started the shared process.
   enum class HasLibraries : bool { no, yes };
-  WorkerProcesses(Node&, NativeRuntime&, WorkerRegistry& registry, ChildFaults&, HasLibraries);
+  WorkerProcesses(Node&, NativeRuntime&, WorkerRegistry& registry, ChildFaults&, HasLibraries,
+                  MakeWorkerProbe);
   WorkerProcesses(const WorkerProcesses&) = delete;
   WorkerProcesses& operator=(const WorkerProcesses&) = delete;
 
@@ -61,6 +61,9 @@ class WorkerProcesses final : public RemoteWorkers {
   Term port_for(const Worker&) const override;
   std::unique_ptr<Process> make_stub(NativeStart, Term asker, NativeStartContinuation) override;
   bool runs(const Term& pid) const override;
+  bool has_process() const override { return !groups_.empty(); }
+  void turn_back_calls(Instant until) override;
+  bool has_open_calls() const override;
   void tick(ProcessContext&) override;
   std::vector<StuckChild> stuck() const override;
   Durations calls() const override;
@@ -79,10 +82,11 @@ class WorkerProcesses final : public RemoteWorkers {
   struct Group {
     Term key;
     Phase phase = Phase::down;
-    Instant since = {};  // when it came up, began to stop, or faulted
+    Instant since = {};  // when it came up, or began to stop
     Instant start_at = {};
     Term port = {};  // It is [] while the process is down or loading.
     std::int64_t os_pid = 0;
+    std::unique_ptr<WorkerProbe> probe = {};          // of the last one that came up
     int short_lives = 0;                              // in a row, and without a culprit
     bool is_stale = false;                            // It began to load before the last reload.
     std::string error = {};                           // why the last one did not come up
@@ -105,27 +109,31 @@ class WorkerProcesses final : public RemoteWorkers {
   void handle_up(ProcessContext&, const Term& details);
   void take_classes(ProcessContext&, const Term& details);
   void handle_gone(ProcessContext&, Group&, const std::string& why);
+  void handle_end(ProcessContext&, Group&, Phase before, const std::string& why,
+                  const std::optional<CodeFault>&);
   void handle_news(ProcessContext&, Group&, const Term& news);
   void handle_event(ProcessContext&, Group&, const Term& pid, const Term& event);
-  void handle_fault(ProcessContext&, Group&, const CodeFault&);
+  void blame(ProcessContext&, Group&, const CodeFault&);
   void lose_children(ProcessContext&, Group&, const std::function<Term(const Term&)>& reason_of);
 
   bool must_end_runaway(const Group&, Instant now) const;
   void replace(ProcessContext&, Group&);
   void end_process(Group&);
+  void send_to_all(const Term& input);
 
   Node& node_;
   NativeRuntime& runtime_;
   WorkerRegistry& registry_;
   ChildFaults& faults_;
+  const MakeWorkerProbe make_probe_;
   std::map<Term, Group, Precedes> groups_;
   bool knows_classes_;  // The registry is that of the libraries as they are now.
   bool has_loaded_;     // It has been so at some time.
   std::unordered_map<Term, MayBeClass> modules_;  // while the classes are unknown
   std::vector<Waiting> waiting_;
   std::vector<RpcDone> reloads_;
-  Term warnings_;                         // that the libraries have caused last
-  std::vector<Term::Pair> known_stacks_;  // texts by addresses, the oldest first
+  Term warnings_;            // that the libraries have caused last
+  bool allows_core_ = true;  // No process has died since the start or the last reload.
   Durations calls_of_ended_;
   std::int64_t crashes_ = 0;
 };

@@ -265,7 +265,9 @@ void LocalRequests::start_for_owner(ProcessContext& context, const Call& call) {
 bool LocalRequests::releases_faults(const SupRequest& request) const {
   if (!request.is(Kind::restart_child, Kind::delete_child) || parts_.ring.minority()) return false;
   const auto view = sup_.local->find(request.id);
-  return parts_.faults.has({sup_.name, request.id}) && !(view && view->pid.is_pid());
+  const ChildKey child{sup_.name, request.id};
+  return (parts_.faults.has(child) || parts_.faults.bars_start(child)) &&
+         !(view && view->pid.is_pid());
 }
 
 void LocalRequests::release_first(ProcessContext& context, const Call& call) {

@@ -45,8 +45,7 @@ void LocalStarts::launch(ProcessContext& context, const SupStart& start) {
       remote != nullptr &&
       remote->delays_start(context, *start.spec, [=, this](auto& own) { admit(own, start); }))
     return;
-  if (const auto quarantine = parts_.faults.quarantine(child))
-    return fail(context, start.token, *quarantine);
+  if (const auto bar = parts_.faults.bars_start(child)) return fail(context, start.token, *bar);
 
   if (is_holder) parts_.store.begin(child, Role::holder);
   if (parts_.host.start(start, entry.role())) return table_.advance(entry, Phase::in_init);

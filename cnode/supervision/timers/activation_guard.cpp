@@ -91,7 +91,7 @@ void ActivationGuard::activate_suspect(ProcessContext& context, const Term& node
     save(context, kAnyServer, mark, unmarked);
   else if (mark.count == 1) attempt(context, server, mark, then);
   else if (mark.count <= Suspects::kMaxMarks) attempt_in_turn(context, server, mark, then);
-  else quarantine(context, server, then);
+  else quarantine(context, node, server, then);
 }
 
 void ActivationGuard::attempt_in_turn(ProcessContext& context, const Term& server,
@@ -120,12 +120,15 @@ void ActivationGuard::attempt(ProcessContext& context, const Term& server,
        [=, this](ProcessContext& own) { access_.activate_on(own, mark.node, server, ended); });
 }
 
-void ActivationGuard::quarantine(ProcessContext& context, const Term& server, const Then& then) {
+void ActivationGuard::quarantine(ProcessContext& context, const Term& node, const Term& server,
+                                 const Then& then) {
   const bool is_of_workers = std::ranges::any_of(marks_of(server), [](const Known& known) {
     return known.mark.incarnation == kDeadWorkerProcess;
   });
+  // No member knows the build of another.
+  const Build build = node == context.node_name() ? faults_.build() : Build::any;
   // One record of this kind is enough for a quarantine.
-  const ChildFault fault{key_of_server(server), static_cast<std::int64_t>(context.random() >> 8),
+  const ChildFault fault{key_of_server(server), ChildFault::new_token(build, context.random()),
                          ChildFault::Kind::killed_in_first_start,
                          is_of_workers ? "its activation keeps killing its worker process"
                                        : ChildFault::kActivationKillsNode};

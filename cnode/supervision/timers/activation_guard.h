@@ -63,7 +63,7 @@ class ActivationGuard final : public FaultListener {
   void activate_suspect(ProcessContext&, const Term& node, const Term& server, const Then&);
   void attempt_in_turn(ProcessContext&, const Term& server, const ActivationMark&, const Then&);
   void attempt(ProcessContext&, const Term& server, const ActivationMark&, const Then&);
-  void quarantine(ProcessContext&, const Term& server, const Then&);
+  void quarantine(ProcessContext&, const Term& node, const Term& server, const Then&);
 
   std::span<const Known> marks_of(const Term& server) const;
   bool has_died(const ActivationMark&) const;

@@ -72,7 +72,8 @@ class Dispatcher::Clock final : public Process {
 
 Dispatcher::Dispatcher(const MemberSettings& settings, const MemberClocks& clocks,
                        const Peers& peers, const ViewDriver& views, const Supervisors& supervisors,
-                       OwnerResolver& resolver, Store& store, ChildFaults& faults)
+                       OwnerResolver& resolver, Store& store, ChildFaults& faults,
+                       NativeRuntime& native)
     : settings_(settings),
       clocks_(clocks),
       peers_(peers),
@@ -86,7 +87,7 @@ Dispatcher::Dispatcher(const MemberSettings& settings, const MemberClocks& clock
       scanner_(store, [this](ProcessContext& in, const auto& page) { found(in, page); }),
       census_(store, views),
       audit_(store, access_, clocks.history()),
-      suspects_(peers, views),
+      suspects_(peers, views, native),
       guard_(peers, views, access_, suspects_, faults),
       delivery_parts_{access_,
                       windows_,

@@ -42,7 +42,7 @@ namespace supervisorring {
 class Dispatcher final : public PeerTopic {
  public:
   Dispatcher(const MemberSettings&, const MemberClocks&, const Peers&, const ViewDriver&,
-             const Supervisors&, OwnerResolver&, Store&, ChildFaults&);
+             const Supervisors&, OwnerResolver&, Store&, ChildFaults&, NativeRuntime&);
 
   // Returns `then`, and takes the rows of a holder's commit as hints once it has succeeded.
   Store::Answer watching(ProcessContext&, const ChildKey&, Role, const Commit&, Store::Answer then);

@@ -17,6 +17,10 @@ constexpr Duration kSharedTurnLasts = std::chrono::seconds(1);
 constexpr Duration kLoneTurnLasts = std::chrono::minutes(1);
 // A port program that is restarted has forgotten who waits.
 constexpr Duration kTurnIsAwaited = std::chrono::seconds(20);
+// That is less than the default timeout of a call. Those that are open get half of it to end.
+constexpr Duration kCallsAreTurnedBack = std::chrono::seconds(4);
+// Each caller tries again within this time, so a series of lone turns starves none.
+constexpr Duration kCallsGetThrough = std::chrono::milliseconds(400);
 
 }  // namespace
 
@@ -104,6 +108,9 @@ bool Suspects::handle(ProcessContext& context, const Term& node, const Term& bod
   }
   if (body[0].is_atom("end_turn")) {
     const auto is_it = [turn](const Place& place) { return place.turn == turn; };
+    if (const Instant now = context.time().now;
+        now < calls_resume_ && std::ranges::any_of(running_, is_it) && running_.front().is_alone)
+      native_.turn_back_calls(calls_resume_ = now);
     if (running_.remove_if(is_it) == 0) queued_.remove_if(is_it);
   } else if (body[0].is_atom("await_turn") || body[0].is_atom("await_lone_turn")) {
     queued_.push_back({node, turn, body[0].is_atom("await_lone_turn")});
@@ -114,10 +121,19 @@ bool Suspects::handle(ProcessContext& context, const Term& node, const Term& bod
   return true;
 }
 
+bool Suspects::clear_of_calls(Instant now) {
+  if (!native_.has_children()) return true;
+  if (now >= calls_resume_ + kCallsGetThrough)
+    native_.turn_back_calls(calls_resume_ = now + kCallsAreTurnedBack);
+  return now < calls_resume_ &&
+         (!native_.has_open_calls() || calls_resume_ - now <= kCallsAreTurnedBack / 2);
+}
+
 void Suspects::grant(ProcessContext& context) {
   while (!queued_.empty() && running_.size() < kSharedTurns) {
     Place& next = queued_.front();
     if (!running_.empty() && (next.is_alone || running_.front().is_alone)) return;
+    if (next.is_alone && !clear_of_calls(context.time().now)) return;
     next.until = context.time().now + (next.is_alone ? kLoneTurnLasts : kSharedTurnLasts);
     running_.splice(running_.end(), queued_, queued_.begin());
     send(context, next.node, tuple(atom("turn"), integer(static_cast<std::int64_t>(next.turn))));

@@ -9,6 +9,9 @@
 // alone. If that attempt does not return either, the row becomes a dead letter. The member of its
 // handler grants these turns. A shared turn ends after a second and a lone one after a minute, and
 // rows that are no suspects need none.
+//
+// A fault on a library's thread has no culprit, and may be that of any open call. So the member's
+// C++ servers turn calls back before and during a lone turn, for up to four seconds.
 #pragma once
 
 #include <cstdint>
@@ -21,6 +24,7 @@
 
 #include "placement/membership/view_driver.h"
 #include "supervision/timers/member_clocks.h"
+#include "worker/child/native_process.h"
 #include "worker/server/message_rows.h"
 
 namespace supervisorring {
@@ -32,7 +36,8 @@ class Suspects {
   static constexpr const char* kReason = "killed_its_node";  // of its dead letter
   enum class Turn : std::int64_t { none = 0 };
 
-  Suspects(const Peers& peers, const ViewDriver& views) : peers_(peers), views_(views) {}
+  Suspects(const Peers& peers, const ViewDriver& views, NativeRuntime& native)
+      : peers_(peers), views_(views), native_(native) {}
 
   // An instance has died under a request. No view need show that, if its port program is back soon.
   void instance_died(ProcessContext& context) { last_death_ = context.time().now; }
@@ -72,10 +77,13 @@ class Suspects {
   void watch_view(ProcessContext&);
   void send(ProcessContext&, const Term& node, const Term& body);
   void grant(ProcessContext&);
+  bool clear_of_calls(Instant now);
   void give_up(ProcessContext&, const std::function<bool(const Awaited&)>& is_chosen);
 
   const Peers& peers_;
   const ViewDriver& views_;
+  NativeRuntime& native_;
+  Instant calls_resume_{};
   ViewNumber view_ = ViewNumber::none;
   std::vector<std::pair<Term, ViewNumber>> members_;  // of that view, with their `since`
   Instant last_death_{}, suspects_until_{};

@@ -6,6 +6,7 @@
 #include "worker/child/child_strand.h"
 #include "worker/child/fault.h"
 #include "worker/threads/running_child.h"
+#include "worker/threads/thread_crew.h"
 #include "worker/threads/usable_cores.h"
 
 namespace supervisorring {
@@ -19,7 +20,11 @@ std::function<void()> detail::on_behalf_of_worker(std::function<void()> work) {
 }
 
 // With one thread, a single long job would hold up all others.
-unsigned detail::offload_threads() { return std::max(usable_cores_of_node().load(), 2U); }
+void detail::start_offload_threads(const std::function<void()>& body) {
+  ThreadCrew crew;  // It leaves its threads running.
+  for (unsigned left = std::max(usable_cores_of_node().load(), 2U); left > 0; --left)
+    crew.start(body);
+}
 
 ActorBase& ActorBase::current() {
   ActorBase* const actor = ChildStrand::running().actor();

@@ -494,10 +494,12 @@ void ChildStrand::trap_exit(bool trap) {
   act(action::TrapExits{trap});
 }
 
-std::string ChildStrand::class_name() const {
+const char* ChildStrand::mangled_class() const {
   const std::type_info* const type = class_;
-  return type != nullptr ? type_name(*type) : "";
+  return type != nullptr ? type->name() : "";
 }
+
+std::string ChildStrand::class_name() const { return demangled(mangled_class()); }
 
 // ---- streams ---------------------------------------------------------------------------------
 

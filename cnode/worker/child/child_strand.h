@@ -65,7 +65,9 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   // Returns nullopt if a running turn holds some of them.
   std::optional<std::vector<Term>> waiting_messages();
   const Worker& worker() const { return worker_; }
-  std::string class_name() const;  // empty until the object has been made
+  // Both are empty until the object has been made.
+  const char* mangled_class() const;
+  std::string class_name() const;
   // No callback runs and the object is gone.
   bool is_released() const { return released_.load(std::memory_order_acquire); }
 

@@ -4,9 +4,11 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
+#include <functional>
 #include <string>
+#include <string_view>
 
+#include "otp/node/effect.h"
 #include "otp/node/process.h"
 #include "worker/child/native_process.h"
 
@@ -19,35 +21,42 @@ inline constexpr const char* kOffloadCallback = "offload";
 
 struct CodeFault {
   enum class Cause : std::uint8_t {
-    request,   // A call or a cast fails, and nobody repeats it.
+    call,      // It fails, and nobody repeats it.
+    message,   // It is a cast or a plain message, for which nobody waits.
     delivery,  // The dispatcher finds the saved timer or message (supervision/timers/suspects.h).
     first_start,
     other,  // It counts towards a quarantine.
   };
 
-  Term pid;
-  SupervisedChild child;
+  // The views are of literals and type information, or of `record`.
+  std::string_view signal, callback = {}, mangled_class = {};
+  Term pid = {};  // It is [] for a fault outside of any callback, which has only a signal.
+  Term name = {}, module = {};
+  SupervisedChild child = {};
   bool is_server = false;
   Cause cause = Cause::other;
-  std::string text;   // It names the signal, the callback and the node.
-  Term call = {};     // the '$gen_call' message, if the request is one
+  Term handler = {};                    // the tag of the request, or []
+  Term from = {};                       // of the call
+  bool is_repeated_after_exit = false;  // by its caller
   Term waiting = {};  // each {Supervisor, Id} of the servers whose handlers wait for that call
+  Term record = {};
 
-  // REQUIRES: the thread that runs the callback stands still.
-  static CodeFault in(const ChildStrand&, const std::string& signal, const char* callback);
+  // It neither allocates nor locks. REQUIRES: the thread that runs the callback stands still.
+  static CodeFault in(const ChildStrand&, const char* signal, const char* callback);
 
-  // This form has no call, since that is failed where it has arrived.
-  Term term() const;
-  static CodeFault from(const Term&);
+  // Names the signal, the callback and the node.
+  std::string text() const;
+  // Returns the line for the log.
+  std::string line(const std::string& what_ends, const std::string& stack) const;
 };
+
+// Visits what the child has logged in the turn of its fault. The rules are those of in().
+void visit_last_lines(const ChildStrand&, const char* callback,
+                      const std::function<void(LogLevel, const std::string&)>&);
 
 // Makes a call to `pid` exit with that reason, even if its caller has no alias.
 void fail_any_call(ProcessContext&, const Term& from, const Term& pid, const Term& reason);
 // Makes the call exit with {cpp_fault, Text}, in such a way that its caller does not repeat it.
 void fail_faulting_call(ProcessContext&, const CodeFault&);
-
-// Returns the tag of the request that the child handles, which names the handler of an Actor.
-// REQUIRES: as for CodeFault::in()
-std::optional<std::string> handler_of(const ChildStrand&);
 
 }  // namespace supervisorring

@@ -77,6 +77,7 @@ void NativeChild::ended(ProcessContext& context, const Term& reason) {
     server()->log_dropped_casts(
         context, handoff() ? std::ranges::count_if(handoff()->waiting(), is_cast) : 0);
   }
+  if (server()) server()->set_last_call({});
   --runtime_.running;
   runtime_.heavy.erase(context.self());
   const bool is_released = strand_->is_released();

@@ -40,6 +40,8 @@ struct NativeRuntime::Impl {
   std::function<void(const Term& pid, const Term& event)> tell_stub;
   StuckCallbacks callbacks;
   std::size_t running = 0;
+  std::size_t called_servers = 0;  // that have yet to answer their last call
+  Instant turns_back_calls_until{};
   std::unordered_set<Term> heavy;              // pids
   std::vector<ChildAction> actions;            // empty, with room for those of the next child
   std::unordered_map<Term, StuckChild> dying;  // by pid; see NativeRuntime::stuck()

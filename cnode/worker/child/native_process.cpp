@@ -135,6 +135,19 @@ void NativeRuntime::set_on_fault(std::function<void(const StrandFault&)> on_faul
   impl_->home->on_fault = std::move(on_fault);
 }
 
+bool NativeRuntime::has_children() const {
+  return remote() != nullptr ? remote()->has_process() : running() > 0;
+}
+
+void NativeRuntime::turn_back_calls(Instant until) {
+  impl_->turns_back_calls_until = until;
+  if (remote() != nullptr) remote()->turn_back_calls(until);
+}
+
+bool NativeRuntime::has_open_calls() const {
+  return remote() != nullptr ? remote()->has_open_calls() : impl_->called_servers > 0;
+}
+
 std::size_t NativeRuntime::running() const { return impl_->running; }
 Durations NativeRuntime::calls() const {
   return remote() != nullptr ? remote()->calls() : impl_->home->calls.read();

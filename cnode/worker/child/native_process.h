@@ -96,6 +96,11 @@ class NativeRuntime {
   // The child `pid` has ended but its code still runs, so its replacement has to wait.
   bool stuck(const Term& pid) const;
   std::vector<StuckChild> stuck_children() const;
+  bool has_children() const;  // or a worker process for them
+  // Until then the servers have their callers try again later.
+  void turn_back_calls(Instant until);
+  // A call that came before those may still be open.
+  bool has_open_calls() const;
   // The setup of this instance took so long that no caller should wait for it.
   bool is_heavy(const Term& pid) const;
   void look_at_callbacks(ProcessContext&);  // twice a second
@@ -162,6 +167,9 @@ class RemoteWorkers {
   virtual Term port_for(const Worker&) const = 0;
   virtual std::unique_ptr<Process> make_stub(NativeStart, Term asker, NativeStartContinuation) = 0;
   virtual bool runs(const Term& pid) const = 0;
+  virtual bool has_process() const = 0;
+  virtual void turn_back_calls(Instant until) = 0;
+  virtual bool has_open_calls() const = 0;
   virtual void tick(ProcessContext&) = 0;
   virtual std::vector<StuckChild> stuck() const = 0;  // of the children that live
   virtual Durations calls() const = 0;

@@ -20,10 +20,10 @@ namespace supervisorring {
 
 class ChildStrand;
 
-// A fatal signal, or the worker process's exit(), in a callback. That thread stands still.
+// A fatal signal in a callback on a C node. That thread stands still.
 struct StrandFault {
   const ChildStrand& strand;
-  std::string signal;  // as SIGSEGV
+  const char* signal;  // as SIGSEGV
   const char* callback;
   std::span<void* const> frames;  // the innermost first
 };

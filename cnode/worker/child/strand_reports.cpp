@@ -3,45 +3,29 @@
 #include <optional>
 
 #include "worker/child/child_strand.h"
-#include "worker/child/fault.h"
 #include "worker/child/user_code.h"
 
 namespace supervisorring {
 
-std::string describe_callback(const ChildStrand& strand, const char* callback) {
-  std::string text = "the code of the C++ child " + std::string(strand.worker().module.atom_name());
-  if (const std::string name = strand.class_name(); !name.empty()) text += " (class " + name + ")";
-  text += std::string(", in ") + callback;
+std::string describe_callback(const Term& module, std::string_view mangled_class,
+                              std::string_view callback, const SupervisedChild& child) {
+  std::string text = "the code of the C++ child " + std::string(module.atom_name());
+  if (!mangled_class.empty())
+    text += " (class " + demangled(std::string(mangled_class).c_str()) + ")";
+  text += ", in " + std::string(callback);
 
-  const SupervisedChild& child = strand.child();
   if (!child.supervisor.is_atom()) return text;
   return text + ", as child " + to_text(child.id, 200) + " of " + to_text(child.supervisor, 100);
 }
 
-std::string log_prefix(const ChildStrand& strand) {
-  const Worker& worker = strand.worker();
-  std::string text = "native child " + to_text(strand.pid());
-  if (!worker.name.is_nil()) text += " " + to_text(worker.name);
-  return text + " (" + to_text(worker.module) + ")";
+std::string log_prefix(const Term& pid, const Term& name, const Term& module) {
+  std::string text = "native child " + to_text(pid);
+  if (!name.is_nil()) text += " " + to_text(name);
+  return text + " (" + to_text(module) + ")";
 }
 
-std::vector<std::pair<LogLevel, std::string>> fault_lines(const StrandFault& fault,
-                                                          const std::string& what_ends,
-                                                          const std::string& stack) {
-  const ChildStrand& strand = fault.strand;
-  std::vector<std::pair<LogLevel, std::string>> lines;
-  // The strand of an offloaded function has ended its turn, and may begin another.
-  if (std::string_view(fault.callback) != kOffloadCallback)
-    for (const ChildAction& any : strand.turn_actions())
-      if (const auto* const line = std::get_if<child_action::Log>(&any))
-        lines.emplace_back(line->level, log_prefix(strand) + ": " + line->text);
-
-  std::string text = fault.signal + " in " + describe_callback(strand, fault.callback) + ": " +
-                     what_ends + " ends";
-  if (const auto handler = handler_of(strand)) text += ". Handler: " + *handler;
-  if (!stack.empty()) text += ". Stack: " + stack;
-  lines.emplace_back(LogLevel::error, std::move(text));
-  return lines;
+std::string log_prefix(const ChildStrand& strand) {
+  return log_prefix(strand.pid(), strand.worker().name, strand.worker().module);
 }
 
 void show_state(ChildStrand& strand, const Term& from, const Term& request) {

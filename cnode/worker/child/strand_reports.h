@@ -2,27 +2,21 @@
 #pragma once
 
 #include <string>
-#include <utility>
-#include <vector>
+#include <string_view>
 
-#include "otp/node/effect.h"
 #include "supervisorring/term.h"
 
 namespace supervisorring {
 
 class ChildStrand;
-struct StrandFault;
+struct SupervisedChild;
 
 // ---- any thread ----
 
-// Names the module, the class, the callback, the id and the supervisor.
-std::string describe_callback(const ChildStrand&, const char* callback);
+std::string describe_callback(const Term& module, std::string_view mangled_class,
+                              std::string_view callback, const SupervisedChild&);
+std::string log_prefix(const Term& pid, const Term& name, const Term& module);
 std::string log_prefix(const ChildStrand&);
-// Returns what the child has logged in this turn, and then the line about the fault, which ends
-// `what_ends`. REQUIRES: the faulting thread stands still.
-std::vector<std::pair<LogLevel, std::string>> fault_lines(const StrandFault&,
-                                                          const std::string& what_ends,
-                                                          const std::string& stack);
 
 // ---- the strand. A failure of save_state() goes to the caller and leaves the child running ----
 

@@ -23,8 +23,11 @@ void StuckCallbacks::look(ProcessContext& context, const StrandHome& home) {
     const StuckChild child{
         strand.pid(), strand.worker().name,      strand.worker().module, atom("running"),
         now,          strand.child().supervisor, strand.child().id,      callback};
-    seen_.emplace(strand.pid(), Seen{&running, running.count(), child,
-                                     describe_callback(strand, callback), strand.is_server()});
+    seen_.emplace(strand.pid(),
+                  Seen{&running, running.count(), child,
+                       describe_callback(strand.worker().module, strand.mangled_class(), callback,
+                                         strand.child()),
+                       strand.is_server()});
   });
   for (const auto& [pid, seen] : seen_)
     if (seen.is_server && seen.child.since != now)

@@ -24,7 +24,10 @@ class WorkerHost::Reporter final : public Process {
   void handle_message(ProcessContext& context, const Term&) override {
     NativeRuntime& runtime = host_.runtime_;
     runtime.look_at_callbacks(context);
-    const Term figures = WorkerFigures{runtime.impl().callbacks.stuck(), runtime.calls()}.term();
+    const Instant no_calls_until =
+        runtime.has_open_calls() ? Instant() : runtime.impl().turns_back_calls_until;
+    const Term figures =
+        WorkerFigures{runtime.impl().callbacks.stuck(), runtime.calls(), no_calls_until}.term();
     if (std::exchange(reported_, figures) != figures) host_.tell(figures);
     look_later(context);
   }
@@ -88,9 +91,10 @@ void WorkerHost::handle_input(ProcessContext& context, const Term& input) {
   if (input.is_tagged("stored", 5)) return handle_stored(context, input);
   if (input.is_tagged("start", 2)) return start(context, input);
 
-  if (input.is_tagged("hello", 3)) {
+  if (input.is_tagged("hello", 2)) {
     runtime_.impl().control = input[1];
-    known_stacks_ = input[2];
+  } else if (input.is_tagged("turn_back_calls", 2)) {
+    runtime_.turn_back_calls(Instant(Duration(input[1].to_int64())));
   } else if (input.is_tagged("read_lease", 2)) {
     context.read_lease_end() = Instant(Duration(input[1].to_int64()));
   } else if (input.is_tagged("time", 3)) {
@@ -136,24 +140,6 @@ void WorkerHost::handle_stored(ProcessContext& context, const Term& input) {
                          role = AsCandidate{as_candidate.is_atom("true")}](ProcessContext& own) {
     then(own, StoreResult::from_term(result), role);
   });
-}
-
-// ---- faults ----------------------------------------------------------------------------------
-
-std::optional<std::string> WorkerHost::known_stack(const std::string& addresses) const {
-  const Term* const text = known_stacks_.find(binary(addresses));
-  return text != nullptr ? text->as_text() : std::nullopt;
-}
-
-void WorkerHost::tell_stack(const std::string& addresses, const std::string& text) {
-  tell(tuple(atom("stack"), binary(addresses), binary(text)));
-}
-
-// The caller of a plain child gets the reason from the proxy's exit. Its next call then finds the
-// child's successor, and not a proxy that is about to end.
-void WorkerHost::tell_fault(ProcessContext& context, const CodeFault& fault) {
-  if (fault.is_server) fail_faulting_call(context, fault);
-  tell(tuple(atom("fault"), fault.term()));
 }
 
 }  // namespace supervisorring

@@ -7,12 +7,9 @@
 
 #include <cstdint>
 #include <map>
-#include <optional>
-#include <string>
 #include <unordered_map>
 
 #include "otp/node/node.h"
-#include "worker/child/fault.h"
 #include "worker/child/native_process.h"
 
 namespace supervisorring {
@@ -25,12 +22,6 @@ class WorkerHost {
   WorkerHost& operator=(const WorkerHost&) = delete;
 
   void handle_input(ProcessContext&, const Term& input);
-
-  // It is slow to find the names in a stack, so the port program keeps them for the next process.
-  std::optional<std::string> known_stack(const std::string& addresses) const;
-  void tell_stack(const std::string& addresses, const std::string& text);
-  // Fails the call to a server, and has the port program end all children.
-  void tell_fault(ProcessContext&, const CodeFault&);
 
  private:
   class Reporter;
@@ -47,8 +38,7 @@ class WorkerHost {
   NativeRuntime& runtime_;
   const WorkerRegistry& registry_;
   const Term port_;
-  Term known_stacks_ = Term::map({});  // texts by addresses
-  std::int64_t requests_ = 0;          // how many the store has got
+  std::int64_t requests_ = 0;  // how many the store has got
   // The store's open requests by proxy. A child that ends takes its own along.
   std::unordered_map<Term, std::map<RequestNumber, NativeRuntime::Committed>> open_;
 };

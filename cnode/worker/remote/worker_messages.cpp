@@ -110,9 +110,12 @@ Term WorkerFigures::term() const {
   for (const StuckChild& child : stuck) children.push_back(stuck_child_term(child));
   for (const std::uint64_t count : calls.counts()) counts.push_back(Term::unsigned_integer(count));
 
-  return tuple(atom("figures"), Term::map({{atom("stuck"), Term::list(std::move(children))},
-                                           {atom("counts"), Term::list(std::move(counts))},
-                                           {atom("sum"), integer(calls.sum().count())}}));
+  return tuple(
+      atom("figures"),
+      Term::map({{atom("stuck"), Term::list(std::move(children))},
+                 {atom("counts"), Term::list(std::move(counts))},
+                 {atom("sum"), integer(calls.sum().count())},
+                 {atom("no_calls_until"), integer(no_calls_until.time_since_epoch().count())}}));
 }
 
 WorkerFigures WorkerFigures::from(const Term& term) {
@@ -121,7 +124,10 @@ WorkerFigures WorkerFigures::from(const Term& term) {
   for (std::size_t i = 0; i < counts.size(); ++i)
     counts.at(i) = static_cast<std::uint64_t>(fields.at("counts")[i].to_int64());
 
-  WorkerFigures figures{.stuck = {}, .calls = {counts, Duration(fields.at("sum").to_int64())}};
+  WorkerFigures figures{
+      .stuck = {},
+      .calls = {counts, Duration(fields.at("sum").to_int64())},
+      .no_calls_until = Instant(Duration(fields.at("no_calls_until").to_int64()))};
   for (const Term& child : fields.at("stuck").elements())
     figures.stuck.push_back(stuck_child_in(child));
   return figures;

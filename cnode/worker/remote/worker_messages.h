@@ -3,14 +3,14 @@
 //
 // The port program sends the events of PortLink for a proxy, and these:
 //
-//     {hello, Control, KnownStacks} | {time, CorrectionUs, DoubtUs} | RemoteStart
+//     {hello, Control} | {fault_record, Name} | {no_core} | {time, CorrectionUs, DoubtUs}
+//     {read_lease, Until} | {turn_back_calls, Until} | RemoteStart
 //     {stored, Proxy, Number, Result, AsCandidate}
 //
 // A worker process sends replies to the port program's calls, its log, and {worker_news, Port,
 // News}:
 //
 //     News  = {child, Proxy, Event} | {cast_dropped, Supervisor, Id} | WorkerFigures
-//           | {stack, Addresses, Text} | {fault, CodeFault}
 //     Event = {started, Result} | {store, Number, Request} | {supervisor, Message} | heavy
 //           | {ended, Reason, CodeStillRuns} | released
 //     Request = {checkpoint, Bytes} | {commit, Record, Edits} | {read_rows, Query} | claim_epoch
@@ -37,6 +37,7 @@ WorkerRegistry classes_in(const Term&);
 struct WorkerFigures {
   std::vector<StuckChild> stuck;  // in a callback, while they live
   Durations calls;
+  Instant no_calls_until = {};  // No call to a server is open, and new ones are turned back.
 
   // The processes of one machine share their steady clock.
   Term term() const;

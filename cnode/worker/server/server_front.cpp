@@ -133,11 +133,13 @@ void ServerFront::admit(ProcessContext& context, const Term& message) {
     else count(context, "refusal", &Load::refusals);
     return advance(context);
   }
-  // Its caller repeats it, and then waits at the gate for the handoff.
-  if (context.time().now < turns_back_until_ && call.id && is_of_application) {
+  // Its caller repeats it. After that it waits at the gate if a handoff is the cause.
+  if (context.time().now < std::max(turns_back_until_, child_.runtime_.turns_back_calls_until) &&
+      call.id && is_of_application) {
     ledger_.answer(from, atom("late"));
     return advance(context);
   }
+  if (is_of_application) set_last_call(from);
   WallMs deadline{};
   if (call.id && child_.strand_->is_busy()) {
     load_report(context);
@@ -148,6 +150,12 @@ void ServerFront::admit(ProcessContext& context, const Term& message) {
   if (Term queued = message; child_.strand_->offer(queued, deadline)) return;
   ledger_.answer(from, server::failed(tuple(atom("mailbox_full"), context.self())));
   advance(context);
+}
+
+void ServerFront::set_last_call(const Term& from) {
+  if (last_call_.is_nil()) ++child_.runtime_.called_servers;
+  if (from.is_nil()) --child_.runtime_.called_servers;
+  last_call_ = from;
 }
 
 // ---- what the strand reports -----------------------------------------------------------------
@@ -288,6 +296,7 @@ void ServerFront::release_handoff(ProcessContext& context) {
 void ServerFront::send_replies(ProcessContext& context) {
   for (const ServerLedger::Reply& reply : ledger_.take_replies()) {
     const Term& from = reply.from;
+    if (from == last_call_) set_last_call({});
     if (reply.key) context.reply(from, ledger_.served(reply, context.self(), wall_ms(context)));
     else if (const Term* const value = server::reply_in(reply.result)) context.reply(from, *value);
     else if (const Term* const why = server::failure_in(reply.result))

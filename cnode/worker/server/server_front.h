@@ -68,6 +68,8 @@ class ServerFront {
   void set_worker_traps_exits(bool traps) { worker_traps_exits_ = traps; }
   // Begins the write that erases delivered messages, which nobody waits for.
   void shut_down(ProcessContext&);
+  // `from` is that of the last call of the application that is open, or [].
+  void set_last_call(const Term& from);
   // The process ends without passing its mailbox on. `held` are the casts of a pause.
   void log_dropped_casts(ProcessContext&, std::int64_t held);
   bool is_settled() const { return ledger_.is_settled(); }
@@ -119,6 +121,7 @@ class ServerFront {
   Instant used_at_;
   Duration write_time_{};  // a moving average
   Term waiting_handoff_;   // the From of '$await_replies', or []
+  Term last_call_;
   Instant turns_back_until_{};
   std::int64_t open_casts_ = 0;  // They are queued or running.
   std::optional<Load> load_;

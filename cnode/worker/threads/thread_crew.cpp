@@ -1,8 +1,10 @@
 #include "worker/threads/thread_crew.h"
 
 #include <pthread.h>
+#include <sys/mman.h>
 
 #include <algorithm>
+#include <array>
 #include <condition_variable>
 #include <list>
 #include <mutex>
@@ -16,8 +18,30 @@ namespace {
 // This is the usual size with glibc. A thread gets 512 KiB on macOS, and 128 KiB with musl.
 constexpr std::size_t kLeastStackBytes = std::size_t{8} << 20;
 
+// The thread's own variables lie above its stack, and the fault handler needs them. An overrun of a
+// buffer faults at these pages first. They stay readable for a leak checker.
+class OverrunBarrier {
+ public:
+  OverrunBarrier() { protect(PROT_READ); }  // NOLINT(cppcoreguidelines-pro-type-member-init)
+  ~OverrunBarrier() { protect(PROT_READ | PROT_WRITE); }
+  OverrunBarrier(const OverrunBarrier&) = delete;
+  OverrunBarrier& operator=(const OverrunBarrier&) = delete;
+
+ private:
+  static constexpr std::size_t kBytes = std::size_t{64} << 10;  // No system has larger pages.
+
+  void protect(int access) {
+    void* first = room_.data();
+    std::size_t size = room_.size();
+    ::mprotect(std::align(kBytes, kBytes, first, size), kBytes, access);
+  }
+
+  std::array<char, 2 * kBytes> room_;  // It is never touched, and so takes no memory.
+};
+
 void* run_thread_body(void* body) {
   const std::unique_ptr<std::function<void()>> owned(static_cast<std::function<void()>*>(body));
+  OverrunBarrier barrier;  // NOLINT(misc-const-correctness): it has to be on the stack
   (*owned)();
   return nullptr;
 }

@@ -11,7 +11,9 @@ defmodule Chaos.Crashes.Plan do
   """
 
   @layouts [:shared, :servers, :own_process, :c_node]
-  @crashes [:segfault, :abort, :exit, :overflow, :kill]
+  @crashes [:segfault, :abort, :exit, :overflow, :kill] ++
+             [:overrun_stack, :overrun_whole_stack, :wild_pointer] ++
+             [:overrun_heap, :use_after_free, :free_twice]
   # Each death of a C node takes seconds.
   @crashes_on_c_node 2
 
@@ -47,9 +49,14 @@ defmodule Chaos.Crashes.Plan do
   @doc "Beside a BEAM, the plain C++ children share the supervisor of the Elixir children."
   def cpp_children(layout), do: if(layout == :c_node, do: CppChildren, else: Children)
 
-  @doc "Tells whether the fault handler can name the callback that has faulted."
-  def culprit?(layout, %{place: place, fault: fault}),
-    do: place != :thread and fault not in [:kill, :loop] and {layout, fault} != {:c_node, :exit}
+  @doc """
+  Tells whether the callback that has faulted is sure to get the blame. A C node needs its own
+  thread for that, which may already wait for the lock of a damaged heap.
+  """
+  def culprit?(layout, %{place: place, fault: fault}) do
+    place != :thread and fault not in [:kill, :loop] and
+      not (layout == :c_node and fault in [:exit, :overrun_heap])
+  end
 
   # A canary is a server that has an Elixir module on the BEAMs, and a class on the C node.
   defp draw_round(layout, place, faults) do

@@ -69,7 +69,26 @@ struct SimulatedWorkerProcess {
   Node node;
   WorkerHost host;
   std::deque<Term> events, commands;  // on their way to it and from it
-  bool has_faulted = false;
+};
+
+// What the test lets the port program find out.
+struct SystemFacts {
+  WorkerMemory memory;
+  std::optional<CodeFault> fault;
+};
+
+class SimulatedProbe final : public WorkerProbe {
+ public:
+  explicit SimulatedProbe(SystemFacts& facts) : facts_(facts) {}
+
+  std::string record_name() const override { return ""; }
+  WorkerMemory memory() const override { return facts_.memory; }
+  void examine(ProcessContext& context, Examined then) override {
+    then(context, std::exchange(facts_.fault, {}));
+  }
+
+ private:
+  SystemFacts& facts_;
 };
 
 class WorkerProcessSimulation : public PortFixture, public testing::WithParamInterface<unsigned> {
@@ -80,7 +99,7 @@ class WorkerProcessSimulation : public PortFixture, public testing::WithParamInt
     classes_.add<CheckpointedCounter>("counter");
     classes_.add<RefusesRestarts>("refuses_restarts");
     registry = WorkerRegistry();
-    has_worker_processes = true;
+    make_worker_probe = [this](std::int64_t) { return std::make_unique<SimulatedProbe>(facts_); };
     start();
   }
 
@@ -133,6 +152,8 @@ class WorkerProcessSimulation : public PortFixture, public testing::WithParamInt
   }
 
   std::map<Term, std::int64_t, Precedes> acknowledged_;  // the last reply, by id
+  SystemFacts facts_;
+  int worker_processes_ = 0;
   int starts_in_erlang_ = 0;
   int starts_beside_a_proxy_ = 0;  // of the same id
 
@@ -143,15 +164,15 @@ class WorkerProcessSimulation : public PortFixture, public testing::WithParamInt
     advance(std::chrono::milliseconds(20));
     if (worker_) worker_->drive(now);
     if (std::exchange(is_loading_, false)) begin_worker();
-    else if (worker_ && worker_->has_faulted && worker_->commands.empty())
-      end_worker("has faulted");
   }
 
   void begin_worker() {
+    ++worker_processes_;
+    facts_.memory.own = 0;
     worker_ = std::make_unique<SimulatedWorkerProcess>(classes_, pid(++last_number_), now);
     events_.push_back(
         T("{workers_up, #{group => [], port => '$1', os_pid => 1, classes => '$2', "
-          "warnings => []}}",
+          "warnings => [], build => 1}}",
           worker_->port, classes_term(classes_)));
   }
 
@@ -161,10 +182,11 @@ class WorkerProcessSimulation : public PortFixture, public testing::WithParamInt
   }
 
   void fault(const Proxies::value_type& proxy) {
-    const CodeFault fault{proxy.first, {atom("s"), proxy.second}, false, CodeFault::Cause::request};
-    worker_->node.run([&](auto& context) { worker_->host.tell_fault(context, fault); }, now);
-    worker_->drive(now);
-    worker_->has_faulted = true;
+    facts_.fault = CodeFault{.signal = "SIGSEGV",
+                             .pid = proxy.first,
+                             .child = {atom("s"), proxy.second},
+                             .cause = CodeFault::Cause::call};
+    end_worker("was ended by signal 11");
   }
 
   void execute(const Term& command) {
@@ -227,6 +249,8 @@ TEST_P(WorkerProcessSimulation, NoAcknowledgedUpdateIsLostAndNoSiblingRestarts) 
     disturb();
     step();
   }
+  // A child may be in backoff by now.
+  advance(kLongestBackoff);
   settle();
 
   const auto before = acknowledged_;
@@ -248,6 +272,25 @@ TEST_P(WorkerProcessSimulation, AFailedStartIsRepeatedOnlyWhenItsNameIsFree) {
   settle();
   EXPECT_EQ(RefusesRestarts::starts, 10);
   EXPECT_EQ(starts_beside_a_proxy_, 0);
+}
+
+TEST_P(WorkerProcessSimulation, OnlyALeakOfItsOwnReplacesIt) {
+  supervise(T("{one_for_one, 0, 5}"),
+            {T("{x, {counter, start_link, []}, permanent, 2000, worker, []}")});
+  settle();
+
+  for (const WorkerMemory memory : {WorkerMemory{{94, 100}, 90}, {{99, 100}, 49}, {{99, 0}, 90}}) {
+    facts_.memory = memory;
+    settle();
+    EXPECT_EQ(worker_processes_, 1);
+  }
+
+  facts_.memory = {{95, 100}, 48};
+  settle();
+  call(atom("x"));
+  settle();
+  EXPECT_EQ(worker_processes_, 2);
+  EXPECT_EQ(acknowledged_[atom("x")], 1);
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, WorkerProcessSimulation, testing::Range(1U, 41U));

@@ -1,10 +1,17 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 # The version is that of the OTP application.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS erl/supervisorring.app.src)
 file(STRINGS erl/supervisorring.app.src vsn REGEX "{vsn,")
 string(REGEX MATCH "[0-9.]+" vsn "${vsn}")
 project(supervisorring VERSION ${vsn} LANGUAGES CXX C)
+
+# Debian 12 has only an older compiler for the cross build of the static binary.
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16
+   AND NOT CMAKE_CROSSCOMPILING)
+  message(FATAL_ERROR "supervisorring needs GCC 16 or later, and ${CMAKE_CXX_COMPILER} is "
+    "${CMAKE_CXX_COMPILER_VERSION}. Set CXX to a newer compiler, and delete ${CMAKE_BINARY_DIR}.")
+endif()
 
 # The application's package has no tests.
 if(NOT EXISTS ${PROJECT_SOURCE_DIR}/test)
@@ -19,9 +26,11 @@ option(SUPERVISORRING_UNITY
 
 include(cnode/compiling.cmake)
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+# There are no C++ modules, and the scan would preprocess each source a second time.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 # -O3 takes a quarter more time to compile and makes no row of `make bench` faster.
 set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG")
@@ -31,10 +40,8 @@ add_compile_definitions(BOOST_ASIO_NO_DEPRECATED)
 add_compile_options(-Wall -Wextra -Wno-missing-field-initializers)
 # Without this g++ spends a quarter of its time on freeing what it will not need.
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=500000>)
-# g++ 12 sees these where they are not, in optimized std::variant and std::string code.
-foreach(warning maybe-uninitialized restrict array-bounds stringop-overflow)
-  add_compile_options($<$<AND:$<CXX_COMPILER_ID:GNU>,$<CONFIG:Release>>:-Wno-${warning}>)
-endforeach()
+# g++ sees this where it is not, in optimized std::variant code.
+add_compile_options($<$<AND:$<CXX_COMPILER_ID:GNU>,$<CONFIG:Release>>:-Wno-maybe-uninitialized>)
 
 if(APPLE)
   # Homebrew does not link these into its prefix.

@@ -13,6 +13,7 @@ target_include_directories(sr_headers INTERFACE
   $<BUILD_INTERFACE:${CMAKE_CURRENT_BINARY_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 target_include_directories(sr_headers SYSTEM INTERFACE $<BUILD_INTERFACE:${Boost_INCLUDE_DIRS}>)
+# The public headers also serve programs that are written in C++20.
 target_compile_features(sr_headers INTERFACE cxx_std_20)
 
 # sr_module(NAME USES LIBRARY... [SOURCES GLOB...] [APART REGEX...])

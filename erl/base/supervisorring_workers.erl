@@ -29,15 +29,15 @@ environment(Libraries) ->
                            Runtime =/= <<>>],
     sanitizer_environment(hd(Runtimes ++ [<<>>])).
 
-%% guides/cpp/debugging-cpp.md gives the reasons. The leak check of g++ 12 can crash unless it
-%% ignores thread-local storage. The user's values follow, so that their options win.
+%% guides/cpp/debugging-cpp.md gives the reasons. The user's values follow, so that their options
+%% win.
 -spec sanitizer_environment(Runtime :: binary()) -> [{string(), string()}].
 sanitizer_environment(<<>>) ->
     [];
 sanitizer_environment(Runtime) ->
     [{Name, lists:append([Ours, ":", os:getenv(Name, "")])}
      || {Name, Ours} <- [{"LD_PRELOAD", unicode:characters_to_list(Runtime)},
-                         {"ASAN_OPTIONS", "abort_on_error=1:intercept_tls_get_addr=0"},
+                         {"ASAN_OPTIONS", "abort_on_error=1"},
                          {"TSAN_OPTIONS", "ignore_interceptors_accesses=1"}]].
 
 %% Searches the code path, since an application that depends on this one may not be loaded yet.

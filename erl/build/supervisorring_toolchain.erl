@@ -40,7 +40,7 @@ compile_command(#tools{compiler = Compiler, package = Package, cxxflags = Flags}
     Last = [<<Package/binary, "/prebuilt/include">>,
             <<Package/binary, "/_build/release/cnode/include">>
             | ["/opt/homebrew/include" || is_macos()]],
-    Compiler ++ ["-std=c++20" | ?FLAGS] ++ ["-I", <<Package/binary, "/cnode/include">>]
+    Compiler ++ ["-std=c++23" | ?FLAGS] ++ ["-I", <<Package/binary, "/cnode/include">>]
         ++ lists:append([["-idirafter", Folder] || Folder <- Last]) ++ Flags.
 
 %% Without CC, the C++ compiler also takes the C files, so that a cross build has one target.
@@ -115,7 +115,7 @@ compiler(Variable) ->
         end,
     case lists:filtermap(fun supervisorring_command:find/1, Names) of
         [Path | _] -> [Path | Rest];
-        [] -> fail(["c_src needs a C++20 compiler: ", Missing])
+        [] -> fail(["c_src needs a C++23 compiler: ", Missing])
     end.
 
 -spec option({atom(), term()}) -> [{atom(), [binary()]}].

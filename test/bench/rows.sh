@@ -41,13 +41,13 @@ mkdir "$dir/ebin"
 printf '%s\n' bench*.erl ../ct/support/slow_wire.erl ../../erl/*/*.erl |
   xargs -P "$(nproc)" -n 32 erlc -W0 -o "$dir/ebin"
 if wanted distance; then
-  "${CXX:-g++}" -std=c++20 -Wall -Wextra -fPIC -shared slow_sync.cpp -o "$dir/slow_sync.so"
+  "${CXX:-g++}" -std=c++23 -Wall -Wextra -fPIC -shared slow_sync.cpp -o "$dir/slow_sync.so"
 fi
 
 # A release loads only workers that were compiled with its own headers. The flags are CMake's.
 if [ -n "${EARLIER:-}" ] &&
   { wanted beside || wanted small || wanted cpp_state || wanted cpp_saves; }; then
-  ../../scripts/cached "${CXX:-g++}" -std=c++20 -O2 -DNDEBUG -fPIC -I"$EARLIER/cnode/include" \
+  ../../scripts/cached "${CXX:-g++}" -std=c++23 -O2 -DNDEBUG -fPIC -I"$EARLIER/cnode/include" \
     -c bench_engine.cpp -o "$dir/earlier_engine.o"
   "${CXX:-g++}" -shared "$dir/earlier_engine.o" -o "$dir/earlier_engine.so"
 fi

@@ -48,7 +48,7 @@ compile() {
   shift 2
   if [ ! -f "$target" ]; then
     # The cache takes only a command that does not link.
-    "$root/scripts/cached" "${CXX:-g++}" -std=c++20 -Wall -Wextra "$@" -c "$source" \
+    "$root/scripts/cached" "${CXX:-g++}" -std=c++23 -Wall -Wextra "$@" -c "$source" \
       -o "$target.$$.o" || exit
     "${CXX:-g++}" "$@" "$target.$$.o" -o "$target.$$" || exit
     rm "$target.$$.o"

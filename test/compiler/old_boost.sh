@@ -31,12 +31,12 @@ only_here=(-DCMAKE_FIND_ROOT_PATH="$dir" -DCMAKE_FIND_ROOT_PATH_MODE_PACKAGE=ONL
 
 refuses 'requested version "1.78"' cmake -S "$root" -B project "${only_here[@]}" \
   -DBoost_DIR="$dir/old"
-refuses 'needs Boost 1.78' c++ -std=c++20 -E -o /dev/null -I old -I "$root/cnode/include" \
+refuses 'needs Boost 1.78' c++ -std=c++23 -E -o /dev/null -I old -I "$root/cnode/include" \
   "$root/cnode/include/supervisorring/actor.h"
 
 cmake --install "$build" --prefix "$dir/installed" >/dev/null
 cat >user/CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(user LANGUAGES CXX)
 find_package(supervisorring REQUIRED)
 END

@@ -46,7 +46,7 @@ defmodule Rollout do
 
   defp start_cpp_node do
     script = """
-    ${CXX:-c++} $CXXFLAGS -std=c++20 -fPIC -shared -I "$1/cnode/include" \\
+    ${CXX:-c++} $CXXFLAGS -std=c++23 -fPIC -shared -I "$1/cnode/include" \\
       "$1/test/demo/counter.cpp" -o "$2/counter.so"
     "$1/priv/ringnode" run --name #{@cpp} --join #{@elixir} --listen 127.0.0.1 \\
       --cookie-file "$2/cookie" --data-dir "$2/rewritten" \\

@@ -165,7 +165,7 @@ cmake_user() {
   step epmd -daemon
   export RELEASE_COOKIE="cookie_$$"
   check build/program "program_$$@127.0.0.1"
-  step g++ -std=c++20 -fPIC -shared -I "$installed/include" counter.cpp -o libcounter.so
+  step g++ -std=c++23 -fPIC -shared -I "$installed/include" counter.cpp -o libcounter.so
   step timeout --preserve-status 3 \
     "$installed/bin/ringnode" run --name "workers_$$@127.0.0.1" --workers ./libcounter.so
 }
@@ -185,7 +185,7 @@ zstd_example() {
   "$root/scripts/setup" libzstd-dev zstd
   mkdir "$dir/zstd" && cd "$dir/zstd"
   step cmake --install "$build" --prefix "$PWD"
-  step g++ -std=c++20 -fPIC -shared -I include "$root/cnode/examples/compressor.cpp" -lzstd \
+  step g++ -std=c++23 -fPIC -shared -I include "$root/cnode/examples/compressor.cpp" -lzstd \
     -o libcompressor.so
   check elixir -pa "$root/_build/default/lib/supervisorring/ebin" "$here/compress.exs" \
     "$PWD/bin/ringnode" "$PWD/libcompressor.so" "$PWD/bin/ringnode"

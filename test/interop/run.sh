@@ -1,7 +1,7 @@
 #!/bin/sh
 # `make test` of the committed tree on other releases of Debian. Then rings of members on several.
 #
-#   test/interop/run.sh [trixie] [forky]
+#   test/interop/run.sh [RELEASE...]    The default is forky.
 #
 # Each release is a folder in $SYSTEMS, kept for the next run; delete it to get newer packages.
 # What runs there has processes, mounts and a network of its own, which end with it. Needs root.
@@ -10,7 +10,7 @@ cd "$(dirname "$0")/../.."
 root=$(pwd)
 systems=${SYSTEMS:-/var/cache/supervisorring}
 logs="$root/_build/interop"
-[ $# -gt 0 ] || set -- trixie forky
+[ $# -gt 0 ] || set -- forky
 
 # What somebody has who has cloned the repository: a small Debian with git and make.
 install_release() {

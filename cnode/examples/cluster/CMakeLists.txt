@@ -1,5 +1,5 @@
 # A cluster without a BEAM, and its client. Copy this folder, and build it after `make install`.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(cluster LANGUAGES CXX)
 find_package(supervisorring REQUIRED)
 

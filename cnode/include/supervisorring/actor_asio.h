@@ -144,9 +144,6 @@ void spawn_cancellable(boost::asio::awaitable<R> work, const std::shared_ptr<Job
 // Runs `function` on a pool with a thread for each usable core, and returns its result. A worker
 // that terminates waits for it, so a long function should take a std::stop_token and check it.
 //
-// Capture by reference, since g++ 12 miscompiles a lambda that captures an object by value inside a
-// co_await expression.
-//
 //     #include <supervisorring/actor_asio.h>
 //     using namespace supervisorring;
 //

@@ -109,8 +109,7 @@ struct Row {
   Term key, value;
 };
 
-// Selects rows, as in RowRange().before(17).last(50). Both bounds are exclusive. It is no struct
-// with named fields, since g++ 12 destroys those twice in a co_await expression.
+// Selects rows, as in RowRange().before(17).last(50). Both bounds are exclusive.
 class RowRange {
  public:
   RowRange() = default;

@@ -104,7 +104,7 @@ look(Config, Port, Name, Headline, Axe) ->
 
 %% The rules of accessibility, from npm's registry unless they are there.
 axe() ->
-    Package = "axe-core@4.14.1",
+    Package = "axe-core@4.14.2",
     Folder = filename:join([ring_cluster:root(), "_build", Package]),
     File = filename:join([Folder, "node_modules", "axe-core", "axe.min.js"]),
     Install = "npm install --ignore-scripts --no-audit --no-fund --fetch-retries 0 --prefix ",

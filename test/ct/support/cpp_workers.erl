@@ -19,7 +19,7 @@ compile(Source, Flags) ->
     Object = filename:join(Dir, "lib" ++ filename:basename(Source, ".cpp") ++ ".so"),
     ok = filelib:ensure_dir(Object),
     %% The cache takes only a command that has one source, and does not link.
-    Compiler = "g++ -std=c++20 -fPIC $CXXFLAGS -I " ++ root() ++ "/cnode/include",
+    Compiler = "g++ -std=c++23 -fPIC $CXXFLAGS -I " ++ root() ++ "/cnode/include",
     Compile = lists:join(" ", ["scripts/cached", Compiler, "-c", Source, "-o", Object ++ ".o"
                                | [Flag || Flag <- Flags, filename:extension(Flag) =/= ".cpp"]]),
     Link = lists:join(" ", [Compiler, "-shared", Object ++ ".o", "-o", Object | Flags]),

@@ -230,7 +230,7 @@ defmodule DocumentsTest do
       for(_block <- blocks, do: "}")
     ]
 
-    flags = ["-std=c++20", "-fsyntax-only", "-fdiagnostics-color=never", "-I", installed(dir)]
+    flags = ["-std=c++23", "-fsyntax-only", "-fdiagnostics-color=never", "-I", installed(dir)]
 
     [together | files]
     |> Enum.with_index(&{&1, Path.join(dir, "#{&2}.cpp")})
@@ -241,7 +241,7 @@ defmodule DocumentsTest do
 
   defp library(block, dir) do
     path = Path.join(dir, "#{name(block.file)}_#{block.line}")
-    flags = ["-std=c++20", "-shared", "-fPIC", "-I", installed(dir), "-o", path <> ".so"]
+    flags = ["-std=c++23", "-shared", "-fPIC", "-I", installed(dir), "-o", path <> ".so"]
     report(errors({located(block), path <> ".cpp"}, flags))
     path <> ".so"
   end

@@ -1,4 +1,6 @@
 // The flag on_crash_loop => backoff.
+#include <climits>
+
 #include "sup_supervisor_fixture.h"
 
 namespace supervisorring {

@@ -34,8 +34,8 @@
 %% <li>Tasks, `Process.send_after/3', the timeout of a callback and idempotency keys go by real
 %%   time.</li>
 %% <li>The option `max_active' does not apply, and dead letters cannot be retried or dropped.</li>
-%% <li>It cannot run a C++ class. Name a module that stands in for it, or leave its supervisor
-%%   out, so that its calls reach the ring.</li>
+%% <li>Its C++ servers have a worker process of their own, so a fault ends those of no other
+%%   test. A class wins over a module of the same name.</li>
 %% </ul>
 -module('Elixir.Supervisorring.Sandbox').
 
@@ -50,7 +50,7 @@
 start(Supervisors) -> supervisorring_sandbox:start(Supervisors).
 
 %% @doc Starts an empty sandbox, and returns `:ok'. Each pair is the name of a supervisor and the
-%% module of its servers. The sandbox ends with the calling process.
+%% module or C++ class of its servers. The sandbox ends with the calling process.
 %% ```
 %% Sandbox.start([{Orders, Order}, {Shows, Show}])  # => :ok
 %% '''
@@ -69,7 +69,7 @@ start(Supervisors) -> supervisorring_sandbox:start(Supervisors).
 %% A process has no test if no sandbox serves it, and it belongs to an application's supervision
 %% tree or has an ancestor that has ended. For a task, its first caller counts. A running ExUnit
 %% test without a sandbox is not refused, and reaches the ring. So does an `on_exit' callback. A C++
-%% server beside this BEAM has no test.
+%% server of the ring has no test.
 %%
 %% That refusal lasts from the first strict sandbox for a supervisor until the node stops. It
 %% applies to the functions that a sandbox handles, except for listing the ring's states and

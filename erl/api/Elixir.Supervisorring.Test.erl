@@ -17,7 +17,7 @@
 %%
 %% To test several servers together, use `Supervisorring.Sandbox'. This module has these limits:
 %% <ul>
-%% <li>It cannot run a C++ class, and raises for one. Call that on the ring of the test node, or
+%% <li>It runs a C++ class only as a server. Call a plain C++ child on the ring of the test node, or
 %%   use `mix supervisorring.test'.</li>
 %% <li>It does not run `upgrade/2' on `:restore', so call that function directly.</li>
 %% <li>It delivers no saved messages. A `GenServer.cast/2' reaches the same handler, but `postpone'
@@ -64,9 +64,9 @@ child_spec(Options) ->
 %% {:ok, account} = Test.start_link(child: Account, restore: 40)
 %% GenServer.call(account, {:pay, 2})  # => 42
 %% '''
-%% Pass either `:server' or `:child'. Any option that is not listed here is ignored with a warning.
+%% Pass either `:server' or `:child'.
 %% <ul>
-%% <li>`:server': the module of a server on demand.</li>
+%% <li>`:server': the module or C++ class of a server on demand.</li>
 %% <li>`:id' (default `nil'): the id of that server.</li>
 %% <li>`:supervisor' (default `nil'): the name of its supervisor, which it needs to delete
 %%   itself.</li>
@@ -160,7 +160,8 @@ timers(Pid) -> supervisorring_test_server:timers(Pid).
 advance(Pid, Milliseconds) -> supervisorring_test_server:advance(Pid, Milliseconds).
 
 check_module({supervisorring_test_server, start_link, [Module | _]}) ->
-    check_module(supervisorring_code:is_server(Module), Module);
+    IsServer = supervisorring_code:is_server(Module),
+    check_module(IsServer orelse supervisorring_test_workers:is_class(Module), Module);
 check_module({Module, _Function, _Arguments}) ->
     check_module(code:which(Module) =/= non_existing, Module).
 
@@ -168,8 +169,7 @@ check_module(true, _Module) ->
     ok;
 check_module(false, Module) ->
     error({supervisorring, {not_a_server, Module},
-           {expected, <<"a module; call a C++ class on the ring of the test node, or run it in a "
-                        "TestWorker with mix supervisorring.test">>}}).
+           {expected, <<"a module, or a C++ class as the option server">>}}).
 
 spec(Options) when is_list(Options) ->
     spec(maps:from_list(Options));

@@ -307,8 +307,9 @@ stored_ids(Sup) -> supervisorring_stored:stream_ids(Sup).
 %% in bulk, and returns the number of states. It needs no ring, and constant memory.
 %%
 %% The options `name:' and `on_demand:' are those of the supervisor. Each state is saved as that
-%% module would save it, with its `dump/1' and its version. The optional `progress:' is called with
-%% the count so far, at least once in 1,000 states.
+%% module would save it, with its `dump/1' and its version. For a C++ class without a module, pass
+%% the saved form, which has to load without a loss. The optional `progress:' is called with the
+%% count so far, at least once in 1,000 states.
 %%
 %% Bad input raises `{:supervisorring, what, why}', as for a duplicate id or a state beyond 1 MiB.
 %% The file at the path is replaced only by a complete one.

@@ -88,7 +88,8 @@
                        here := running | starting | restarting | stopping | terminated | none,
                        pid := pid() | undefined, by := native | beam | none,
                        load => #{id := binary(), state := ok | slow | backlog | stuck,
-                                 queued | open_calls | running_ms | slowest_ms => integer()},
+                                 queued | open_calls | running_ms | slowest_ms | late_ms =>
+                                     integer()},
                        doing := binary(), next_try_ms := non_neg_integer() | none}.
 %% `digest': of the key, in hex; `point': the first place on the ring from there on, whose member
 %% owns the child. `excluded': members that do not count. `members_note': why `members' is not kept

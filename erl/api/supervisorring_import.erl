@@ -28,8 +28,8 @@
 
 %% An entry of the spool is an id followed by its record, both in the external format.
 -record(spool, {import :: #import{},
-                version :: pos_integer(),
-                has_dump :: boolean(),
+                source = {module, 1, false} :: {class, Workers :: pid()}
+                    | {module, Version :: pos_integer(), HasDump :: boolean()},
                 file :: file:fd(),
                 count = 0 :: non_neg_integer()}).
 
@@ -43,6 +43,7 @@
 
 -type fold() :: fun((fun((term(), #spool{}) -> #spool{}), #spool{}) -> #spool{}).
 
+-define(WORKERS, supervisorring_test_workers).
 -define(FILE_VERSION, 3).
 %% A member imports a page at once, so these are the limits of the pages that it exports itself.
 -define(PAGE_STATES, 1000).
@@ -85,9 +86,11 @@ import(Path, Given) ->
     end.
 
 server_module(Module) ->
-    case supervisorring_code:is_callable(Module, init, 1) of
+    case supervisorring_code:is_callable(Module, init, 1) orelse ?WORKERS:is_class(Module) of
         true -> Module;
-        false -> refuse({unknown_module, Module}, <<"a server's module that this node can load">>)
+        false ->
+            refuse({unknown_module, Module},
+                   <<"a server's module or C++ class that this node can load">>)
     end.
 
 %% The rename at the end would replace a device or a pipe.
@@ -146,10 +149,19 @@ written({error, Why}, #import{path = Path}) ->
 %% Spooling
 
 spool(Fold, File, #import{module = Module, progress = Progress} = Import) ->
-    Empty = #spool{import = Import, file = File,
-                   version = supervisorring_saved_state:version(Module),
-                   has_dump = supervisorring_code:exports(Module, dump, 1)},
-    #spool{count = Count} = Fold(fun add/2, Empty),
+    Empty = #spool{import = Import, file = File},
+    #spool{count = Count} =
+        case supervisorring_code:is_callable(Module, init, 1) of
+            false ->
+                Workers = ?WORKERS:start(none),
+                try Fold(fun add/2, Empty#spool{source = {class, Workers}})
+                after ?WORKERS:stop(Workers)
+                end;
+            true ->
+                Source = {module, supervisorring_saved_state:version(Module),
+                          supervisorring_code:exports(Module, dump, 1)},
+                Fold(fun add/2, Empty#spool{source = Source})
+        end,
 
     _ = case Count rem ?PROGRESS_STATES of 0 -> told; _ -> Progress(Count) end,
     Count.
@@ -178,18 +190,23 @@ encoded_id(Id, Position) ->
 refuse_id(Position, Cause) -> error({supervisorring, {bad_id, {entry, Position}}, {reason, Cause}}).
 
 %% Returns the record of docs/internals/formats.md, as a server without open calls saves it.
-saved_record(Id, State, #spool{import = #import{module = Module}, version = Version} = Spool) ->
-    Saved = dump(Id, State, Spool),
+saved_record(Id, State, #spool{import = #import{module = Module}} = Spool) ->
+    {Version, Saved} = dump(Id, State, Spool),
     Snapshot = supervisorring_saved_state:snapshot(Version, Saved),
     try supervisorring_saved_state:check(Module, Saved, Snapshot)
     catch exit:{not_saved, Why} -> error({supervisorring, {not_saved, Id}, {reason, Why}})
     end,
     term_to_binary(#'$server'{version = Version, state = Saved}, [{minor_version, 2}]).
 
-dump(_Id, State, #spool{has_dump = false}) ->
-    State;
-dump(Id, State, #spool{import = #import{module = Module}}) ->
-    try Module:dump(State)
+dump(Id, State, #spool{import = #import{module = Class}, source = {class, Workers}}) ->
+    case ?WORKERS:check_state(Class, State, Workers) of
+        {ok, Checked} -> Checked;
+        {error, Why} -> error({supervisorring, {bad_state, Id}, {reason, Why}})
+    end;
+dump(_Id, State, #spool{source = {module, Version, false}}) ->
+    {Version, State};
+dump(Id, State, #spool{import = #import{module = Module}, source = {module, Version, true}}) ->
+    try {Version, Module:dump(State)}
     catch
         _:Why:Stack ->
             erlang:raise(error, {supervisorring, {dump_failed, Id}, {reason, Why}}, Stack)

@@ -25,8 +25,8 @@
 -spec start(Supervisors :: [{supervisorring:sup(), module()}]) -> ok.
 start(Supervisors) -> start(Supervisors, []).
 
-%% @doc Starts an empty sandbox for these supervisors, each with the module of its servers. See
-%% {@link 'Elixir.Supervisorring.Sandbox':start/2}.
+%% @doc Starts an empty sandbox for these supervisors, each with the module or C++ class of its
+%% servers. See {@link 'Elixir.Supervisorring.Sandbox':start/2}.
 %% ```
 %% supervisorring_sandbox:start([{counters, counter}]),
 %% supervisorring:call(counters, home, get).  % => 0
@@ -62,12 +62,11 @@ passivate_after(Sup) ->
     end.
 
 check({Sup, Module}) when is_atom(Sup), is_atom(Module) ->
-    case supervisorring_code:is_callable(Module, init, 1) of
+    case supervisorring_code:is_callable(Module, init, 1) orelse
+             supervisorring_test_workers:is_class(Module) of
         true -> ok;
         false ->
-            refuse({not_a_server, Module},
-                   <<"the module of a server on demand; for a C++ class, name a module that stands "
-                     "in for it, or leave its supervisor out, so that its calls reach the ring">>)
+            refuse({not_a_server, Module}, <<"the module or the C++ class of a server on demand">>)
     end;
 check(Other) ->
     refuse({bad_supervisor, Other}, <<"a pair of a name and a module">>).

@@ -76,12 +76,15 @@ mark_sent(Seq, Generation) ->
 %% Deletes the request with that tag, if there is one.
 -spec answered(tag()) -> ok.
 answered(Tag) ->
-    case ets:take(?TAGS, Tag) of
+    try ets:take(?TAGS, Tag) of
         [{_, Seq}] ->
             true = ets:delete(?REQUESTS, Seq),
             supervisorring_port_state:unset({run, Tag});
         [] ->
             ok
+    catch
+        %% A test may have a worker process without the application.
+        error:badarg -> ok
     end.
 
 -spec drop(seq()) -> ok.

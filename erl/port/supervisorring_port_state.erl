@@ -39,7 +39,7 @@ set(Key, Value) ->
 %% Most keys are not set, and the table's write lock would hold up all its readers.
 -spec unset(key()) -> ok.
 unset(Key) ->
-    case ets:member(?MODULE, Key) of
+    case ets:whereis(?MODULE) =/= undefined andalso ets:member(?MODULE, Key) of
         true -> true = ets:delete(?MODULE, Key), ok;
         false -> ok
     end.

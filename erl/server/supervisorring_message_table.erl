@@ -37,7 +37,8 @@
                 rows = #{} :: #{Number :: pos_integer() => #row{}},
                 queues = #{} :: #{queue_id() => gb_sets:set(pos_integer())},
                 %% It has the first row of each queue.
-                heads :: gb_sets:set({time(), pos_integer()}),
+                %% Timers come last, so that a listing need not pass them.
+                heads :: gb_sets:set({IsTimer :: boolean(), {time(), pos_integer()}}),
                 bytes = #{} :: #{kind() | {message, term()} => pos_integer()},
                 %% This queue was the longest when it last changed.
                 longest_outbox = none :: none | queue_id(),
@@ -181,7 +182,14 @@ erase_kinds(Kinds, #table{rows = Rows} = Table) ->
           {reply, term()} | {done, job() | [], table()}.
 serve({'$messages', Busy}, Now, Before) ->
     #table{heads = Heads} = Table = used(Before),
-    {reply, due_queues(gb_sets:iterator(Heads), maps:from_keys(Busy, []), Now, [], Table)};
+    Skipped = maps:from_keys(Busy, []),
+    [{Others, OfOthers}, {Timers, OfTimers}] =
+        [due_queues(gb_sets:iterator_from({IsTimer, 0}, Heads), {IsTimer, Skipped, Now},
+                    ?LISTED_LANES, [], Table)
+         || IsTimer <- [false, true]],
+    %% An atom sorts after all times.
+    {reply, {[Entry || {_Head, Entry} <- lists:keymerge(1, Others, Timers)],
+             min(OfOthers, OfTimers)}};
 serve({'$messages', Guard, Operations, Job}, _Now, Before) ->
     Execute = fun(Operation, Table) -> execute(Operation, for_new_rows, Table) end,
     try
@@ -237,20 +245,21 @@ guard({next, Queue, Previous, Counter, Due}, #table{rows = Rows} = Table) ->
         true -> {holds, execute(Receipt, for_new_rows, Table)}
     end.
 
-due_queues(Heads, Busy, Now, Listed, #table{rows = Rows, queues = Queues} = Table) ->
+due_queues(Heads, {IsTimer, Busy, Now} = Wanted, Left, Listed, #table{rows = Rows} = Table) ->
     case gb_sets:next(Heads) of
-        none -> {lists:reverse(Listed), none};
-        {{Due, Head}, Rest} ->
-            #row{queue = Queue} = map_get(Head, Rows),
+        {{IsTimer, {Due, Number} = Head}, Rest} ->
+            #row{queue = Queue} = map_get(Number, Rows),
             if
-                is_map_key(Queue, Busy) -> due_queues(Rest, Busy, Now, Listed, Table);
-                Due > Now; length(Listed) =:= ?LISTED_LANES -> {lists:reverse(Listed), Due};
+                is_map_key(Queue, Busy) -> due_queues(Rest, Wanted, Left, Listed, Table);
+                Due > Now; Left =:= 0 -> {lists:reverse(Listed), Due};
                 true ->
-                    Numbers = map_get(Queue, Queues),
+                    Numbers = map_get(Queue, Table#table.queues),
                     First = first_rows(gb_sets:iterator(Numbers), ?LISTED_ROWS, Rows),
                     Entry = {Queue, gb_sets:size(Numbers), First},
-                    due_queues(Rest, Busy, Now, [Entry | Listed], Table)
-            end
+                    due_queues(Rest, Wanted, Left - 1, [{Head, Entry} | Listed], Table)
+            end;
+        _NoneOfThatKind ->
+            {lists:reverse(Listed), none}
     end.
 
 first_rows(Numbers, Left, Rows) ->
@@ -348,8 +357,9 @@ set_queue({Kind, _} = Queue, Numbers, Rows, Growth,
                                       true -> maps:remove(Queue, Queues);
                                       false -> Queues#{Queue => Numbers}
                                   end},
-    Others = lists:foldl(fun gb_sets:delete/2, Before#table.heads, head(Queue, Before)),
-    Table#table{heads = lists:foldl(fun gb_sets:insert/2, Others, head(Queue, Table))}.
+    Entries = fun(Of) -> [{Kind =:= timer, Head} || Head <- head(Queue, Of)] end,
+    Others = lists:foldl(fun gb_sets:delete/2, Before#table.heads, Entries(Before)),
+    Table#table{heads = lists:foldl(fun gb_sets:insert/2, Others, Entries(Table))}.
 
 longer(Queue, Other, Bytes) ->
     case maps:get(Queue, Bytes, 0) > maps:get(Other, Bytes, 0) of

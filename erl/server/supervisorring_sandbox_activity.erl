@@ -44,7 +44,11 @@ rest({Name, Mark}, Front, #activity{stirred = Stirred, asleep = Asleep} = Activi
             Activity
     end.
 
+%% All messages for a C++ server pass its proxy.
+handlers(undefined) ->
+    [];
 handlers(Front) ->
-    [Pid || is_pid(Front), {links, Links} <- [process_info(Front, links)],
-            Pid <- Links, is_pid(Pid), node(Pid) =:= node(),
-            process_info(Pid, parent) =:= {parent, Front}].
+    [Front || supervisorring_test_proxy:is_one(Front)] ++
+        [Pid || {links, Links} <- [process_info(Front, links)],
+                Pid <- Links, is_pid(Pid), node(Pid) =:= node(),
+                process_info(Pid, parent) =:= {parent, Front}].

@@ -27,7 +27,9 @@ call(Name, Request, Ms, Scope) ->
 
 call_instance(Pid, Request, Ms) ->
     try gen_server:call(Pid, Request, Ms)
-    catch exit:{Reason, {gen_server, call, _}} -> fail({instance_ended, Reason})
+    catch
+        exit:{{shutdown, {workers_died, _}} = Fault, {gen_server, call, _}} -> fail(Fault);
+        exit:{Reason, {gen_server, call, _}} -> fail({instance_ended, Reason})
     end.
 
 -spec fail(Reason :: term()) -> no_return().

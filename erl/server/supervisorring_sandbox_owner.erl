@@ -29,6 +29,7 @@
 -record(sandbox, {scope :: scope(),
                   callers :: [pid()], % the test, and those for which it works
                   passivate_after :: #{supervisorring:sup() => timeout()},
+                  workers = #{} :: #{Class :: atom() => pid()}, % All have the same one.
                   allowed = [] :: [pid()],
                   tables = #{} :: #{name() => ets:table()},
                   instances = #{} :: #{name() => #instance{}},
@@ -44,7 +45,9 @@
 %% The sandbox ends with the calling process.
 -spec start(scope(), PassivateAfter :: #{supervisorring:sup() => timeout()}) -> scope().
 start(Scope, PassivateAfter) ->
-    Arguments = {Scope, PassivateAfter, supervisorring_callers:own()},
+    Classes = [Module || Module <- maps:values(Scope#scope.servers),
+                         supervisorring_test_workers:is_class(Module)],
+    Arguments = {Scope, PassivateAfter, Classes, supervisorring_callers:own()},
     {ok, Owner} = gen_server:start(?MODULE, Arguments, []),
     Scope#scope{owner = Owner}.
 
@@ -128,17 +131,21 @@ ask(Request, Timeout, #scope{owner = Owner}) ->
 
 %% The process
 
--spec init({scope(), #{supervisorring:sup() => timeout()}, Callers :: [pid(), ...]}) ->
-          {ok, #sandbox{}}.
-init({Given, PassivateAfter, [Test | _] = Callers}) ->
+-spec init({scope(), #{supervisorring:sup() => timeout()}, Classes :: [atom()],
+            Callers :: [pid(), ...]}) -> {ok, #sandbox{}}.
+init({Given, PassivateAfter, Classes, [Test | _] = Callers}) ->
     process_flag(trap_exit, true),
     _ = monitor(process, Test),
 
     %% An allowed process finds the scope here.
     Scope = Given#scope{owner = self()},
     supervisorring_test_scope:enter(Scope),
+    Workers = case Classes of
+                  [] -> #{};
+                  _ -> maps:from_keys(Classes, supervisorring_test_workers:start(Scope))
+              end,
     {ok, #sandbox{scope = Scope, callers = Callers, passivate_after = PassivateAfter,
-                  activity = ?ACTIVITY:new(), agenda = ?AGENDA:new()}}.
+                  workers = Workers, activity = ?ACTIVITY:new(), agenda = ?AGENDA:new()}}.
 
 -spec handle_call(term(), gen_server:from(), #sandbox{}) ->
           {reply, term(), #sandbox{}} | {noreply, #sandbox{}}.
@@ -207,14 +214,15 @@ handle_info({'DOWN', _, process, _Test, _}, Sandbox) ->
 
 %% No callback may run after the test, whose mocks are gone by now.
 -spec terminate(Reason :: term(), #sandbox{}) -> ok.
-terminate(_Reason, #sandbox{instances = Instances, allowed = Allowed}) ->
+terminate(_Reason, #sandbox{instances = Instances, allowed = Allowed, workers = Workers}) ->
     lists:foreach(fun supervisorring_test_scope:disallow/1, Allowed),
 
     Pids = [Each || #instance{pid = Pid, parent = Parent} <- maps:values(Instances),
                     Each <- [Pid, Parent], is_pid(Each)],
     Monitors = [monitor(process, Pid) || Pid <- Pids],
     lists:foreach(fun(Pid) -> exit(Pid, kill) end, Pids),
-    lists:foreach(fun(Monitor) -> receive {'DOWN', Monitor, _, _, _} -> ok end end, Monitors).
+    lists:foreach(fun(Monitor) -> receive {'DOWN', Monitor, _, _, _} -> ok end end, Monitors),
+    lists:foreach(fun supervisorring_test_workers:stop/1, lists:usort(maps:values(Workers))).
 
 %% Requests for one server
 
@@ -342,15 +350,20 @@ launch(Name, Cause, #sandbox{tables = Tables} = Sandbox) when not is_map_key(Nam
 launch({Sup, _} = Name, Cause, #sandbox{scope = Scope, tables = Tables} = Sandbox) ->
     #scope{owner = Owner, servers = #{Sup := Module}} = Scope,
     Host = supervisorring_host:test(Name, map_get(Name, Tables), Scope, Sandbox#sandbox.callers),
-    Parent = spawn_link(fun() -> run_instance(Owner, Module, Host, Cause) end),
+    Start = case Sandbox#sandbox.workers of
+                #{Module := Workers} ->
+                    fun() -> supervisorring_test_proxy:start_link(Module, Host, Workers) end;
+                #{} ->
+                    fun() -> supervisorring_front:start_link(Module, infinity, Host, Cause) end
+            end,
+    Parent = spawn_link(fun() -> run_instance(Owner, Name, Start) end),
     Now = supervisorring_test_scope:clock(Scope),
     set_instance(Name, #instance{parent = Parent, used_at = Now}, Sandbox).
 
 %% This runs in the parent.
-run_instance(Owner, Module, Host, Cause) ->
+run_instance(Owner, Name, Start) ->
     process_flag(trap_exit, true),
-    Name = supervisorring_host:child(Host),
-    Started = supervisorring_front:start_link(Module, infinity, Host, Cause),
+    Started = Start(),
     gen_server:cast(Owner, {started, Name, Started}),
 
     case Started of

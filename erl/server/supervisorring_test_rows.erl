@@ -135,7 +135,10 @@ ask(Server, Change, Notes) ->
     Call = #'$request'{key = Key, expires = Until, keep = Until, mode = false, request = Change},
     Meta = supervisorring_meta:in_notes(Notes),
     Wrapped = supervisorring_envelope:wrap([], maps:get(callers, Notes, []), Meta, Call),
-    Reply = gen_server:call(Server, Wrapped, infinity),
+    Reply = try gen_server:call(Server, Wrapped, infinity)
+            catch exit:{{shutdown, {workers_died, Text}}, _} ->
+                {'$served', none, {failed, {cpp_fault, Text}}}
+            end,
     Server ! {'$forget', Key},
 
     case Reply of

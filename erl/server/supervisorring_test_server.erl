@@ -2,6 +2,7 @@
 %% messages are collected, and its timers follow a clock that only advance/2 moves.
 -module(supervisorring_test_server).
 
+-include("../supervisorring.hrl").
 -include("supervisorring_test.hrl").
 
 -export([start_link/3, await_writes/1, told/1, timers/1, advance/2]).
@@ -20,7 +21,34 @@ start_link(Module, Child, Callers) ->
     Scope = supervisorring_test_scope:new(),
     true = ets:insert(Table, {scope, Scope}),
     Host = supervisorring_host:test(Child, Table, Scope, Callers),
-    supervisorring_front:start_link(Module, infinity, Host, {[], none}).
+    case supervisorring_test_workers:is_class(Module) of
+        true -> start_class(Module, Host, Table, supervisorring_test_workers:start(Scope));
+        false -> supervisorring_front:start_link(Module, infinity, Host, {[], none})
+    end.
+
+start_class(Class, Host, Table, Workers) ->
+    Started = case restore_class(Class, ets:lookup(Table, {part, []}), Table, Workers) of
+                  ok -> supervisorring_test_proxy:start_link(Class, Host, Workers);
+                  {error, Text} -> {error, {bad_state, Text}}
+              end,
+    case Started of
+        {ok, Pid} -> supervisorring_test_workers:end_with(Pid, Workers);
+        {error, _} -> supervisorring_test_workers:stop(Workers)
+    end,
+    Started.
+
+%% Only the class knows the version of the state that the test has given.
+restore_class(_Class, [], _Table, _Workers) ->
+    ok;
+restore_class(Class, [{_, State}], Table, Workers) ->
+    case supervisorring_test_workers:check_state(Class, State, Workers) of
+        {ok, {Version, Saved}} ->
+            Record = term_to_binary(#'$server'{version = Version, state = Saved}),
+            true = ets:insert(Table, {record, Record}),
+            ok;
+        {error, _} = Error ->
+            Error
+    end.
 
 %% Returns when a server has handled and saved what was sent to it, or has ended.
 -spec await_writes(pid()) -> ok.

@@ -7,7 +7,7 @@
 %% that it got, and the successor has attached, they wait in the mailbox.
 -module(supervisorring_delegate).
 
--export([attach/4, init/4]).
+-export([attach/4, publish/2, init/4]).
 
 -type membership() :: {pg, Scope :: atom(), Group :: term()}
                     | {pubsub, Name :: atom(), Topic :: binary()}
@@ -86,6 +86,20 @@ acquire({pubsub, Name, Topic}) when is_atom(Name), is_binary(Topic) ->
     end);
 acquire(Other) ->
     {error, {bad_membership, Other}}.
+
+%% Serves cnode/worker/child/outlet.h. Neither needs a delegate.
+-spec publish(membership(), Messages :: [term()]) -> ok | {error, {not_running, atom()}}.
+publish({pg, Scope, Group}, Messages) ->
+    if_running(Scope, fun() ->
+        Members = pg:get_members(Scope, Group),
+        lists:foreach(fun(Message) -> [Pid ! Message || Pid <- Members] end, Messages)
+    end);
+publish({pubsub, Name, Topic}, Messages) ->
+    if_running(Name, fun() ->
+        lists:foreach(fun(Message) ->
+            supervisorring_elixir:call('Elixir.Phoenix.PubSub', broadcast, [Name, Topic, Message])
+        end, Messages)
+    end).
 
 if_running(Name, Acquire) ->
     case whereis(Name) of

@@ -259,6 +259,20 @@ void at_host(ProcessContext& context, const Node& node, CallParts parts,
     done(RpcError{atom("error"), atom("system_limit")});
 }
 
+void begin_cast(ProcessContext& context, CallParts parts, const std::vector<Term>& arguments,
+                const RpcDone& done) {
+  const auto settings = CallSettings::read(arguments[3]);
+  if (!settings || !arguments[0].is_atom()) return done(RpcError{atom("error"), atom("badarg")});
+
+  RemoteRequest cast{parts.remote, arguments[0], arguments[1], arguments[2],
+                     *settings,    false,        done};
+  const SupervisorState* const sup = parts.supervisors.find(arguments[0]);
+  if (sup != nullptr && !CallAfterDefinition::is_needed(sup))
+    cast.own_host = {context.node_name(), static_cast<bool>(sup->flags.on_demand)};
+  if (!context.spawn(make_remote_cast(std::move(cast)), {}))
+    done(RpcError{atom("error"), atom("system_limit")});
+}
+
 }  // namespace
 
 void define_call(Node& node, const Supervisors& supervisors, OwnerResolver& resolver,
@@ -285,6 +299,12 @@ void define_call(Node& node, const Supervisors& supervisors, OwnerResolver& reso
                naming_outage(availability, context.time().now, done));
   };
   node.define_function("supervisorring", "call", 4, call);
+  node.define_function(
+      "supervisorring", "cast", 4,
+      [&supervisors, &resolver, remote](ProcessContext& context, const std::vector<Term>& arguments,
+                                        const RpcDone& done) {
+        begin_cast(context, {supervisors, resolver, *remote}, arguments, done);
+      });
   define_call_outcomes(node, supervisors);
   define_relay(node, supervisors);
   node.define_function(

@@ -31,7 +31,8 @@ class AtHost : public RetriedCall {
                     std::chrono::milliseconds(2), std::move(request.done)),
         remote_(request.remote),
         settings_(std::move(request.settings)),
-        awaits_supervisor_(request.awaits_supervisor) {}
+        awaits_supervisor_(request.awaits_supervisor),
+        own_host_(request.own_host) {}
 
  protected:
   using Found = std::function<void(ProcessContext&, const Term& pid)>;
@@ -61,7 +62,7 @@ class AtHost : public RetriedCall {
 
   // A request guesses only once, since the guess may be why it has to try again.
   std::optional<Term> guess_owner(ProcessContext& context) {
-    if (std::exchange(has_guessed_, true)) return std::nullopt;
+    if (std::exchange(has_guessed_, true) || own_host_) return std::nullopt;
     return remote_.owners().guess(context, host_.node, supervisor(), id());
   }
 
@@ -94,7 +95,7 @@ class AtHost : public RetriedCall {
 
  private:
   void attempt(ProcessContext& context) final {
-    if (const auto host = remote_.host(context, supervisor())) {
+    if (const auto host = own_host_ ? own_host_ : remote_.host(context, supervisor())) {
       host_ = *host;
       return left(context) > Duration{} ? attempt_at_host(context) : again(context);
     }
@@ -108,6 +109,7 @@ class AtHost : public RetriedCall {
   }
 
   const bool awaits_supervisor_;
+  const std::optional<RemoteSupervisors::Host> own_host_;
   bool has_guessed_ = false;
 };
 
@@ -224,7 +226,7 @@ class RemoteCast final : public AtHost {
     // A cast to a member that hangs would be lost, while a lookup is repeated elsewhere.
     const auto place = remote_.place(child());
     is_cached_ = place && remote_.is_known_up(place->pid.node(), context.time().now) &&
-                 context.is_connected(place->pid.node());
+                 reaches(context, place->pid);
     if (is_cached_) return deliver(context, place->pid);
 
     if (host_.is_on_demand) {
@@ -237,6 +239,10 @@ class RemoteCast final : public AtHost {
           else if (answer.value.is_pid()) deliver(own, answer.value);
           else ask_owner(own);
         });
+  }
+
+  static bool reaches(ProcessContext& context, const Term& pid) {
+    return pid.node() == context.node_name() || context.is_connected(pid.node());
   }
 
   // Only its owner knows whether the child is about to start.
@@ -266,7 +272,7 @@ class RemoteCast final : public AtHost {
 
   // It is sent again only if the gate has refused it. A legacy member has no gate.
   void deliver(ProcessContext& context, const Term& pid) {
-    if (!context.is_connected(pid.node())) {
+    if (!reaches(context, pid)) {
       context.connect(pid.node());
       return again(context);
     }

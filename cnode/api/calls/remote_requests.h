@@ -20,6 +20,7 @@ struct RemoteRequest {
   // A client may start together with its cluster, so it waits for a supervisor that nobody runs.
   bool awaits_supervisor;
   RpcDone done;
+  std::optional<RemoteSupervisors::Host> own_host = {};  // This node runs the supervisor after all.
 };
 
 std::unique_ptr<Process> make_remote_call(RemoteRequest);

@@ -71,6 +71,8 @@ std::string load(const Term& figures) {
   if (running > 0) text += "; a callback has been running for " + time_text(running);
   if (const std::int64_t slowest = figure("slowest_ms"); slowest > running)
     text += "; the slowest callback took " + time_text(slowest);
+  if (const std::int64_t late = figure("late_ms"); late > 0)
+    text += "; saved messages arrive " + time_text(late) + " late";
   return text;
 }
 

@@ -90,7 +90,7 @@
 
 namespace supervisorring {
 
-// The state of an Actor that saves nothing. Such a class leaves a stored state as it is.
+// The state of an Actor that saves nothing. As a server on demand, it refuses a stored state.
 struct NoState {};
 
 namespace detail {
@@ -123,6 +123,15 @@ Result<std::tuple<P...>> decode_arguments(std::span<const Term> given,
   std::size_t failed = 0;
   auto arguments = decode_elements<std::tuple<P...>>(given.data(), mismatch, failed,
                                                      std::index_sequence_for<P...>());
+  // A saved message may be older than its structs.
+  if (!arguments && is_delivery()) {
+    mismatch.exactness = Mismatch::Exactness::preferred;
+    mismatch.allows_absent_keys = true;
+    mismatch.allows_renamed_keys = false;
+    if (auto older = decode_elements<std::tuple<P...>>(given.data(), mismatch, failed,
+                                                       std::index_sequence_for<P...>()))
+      return *std::move(older);
+  }
   if (!arguments) return Error{"argument " + std::to_string(failed + 1) + ": " + mismatch.text()};
   return *std::move(arguments);
 }
@@ -243,19 +252,28 @@ class Actor : public ActorBase {
         return static_cast<Self&>(*this).upgrade(version, saved);
       }
     }
-    Mismatch mismatch;
-    mismatch.exactness = Mismatch::Exactness::preferred;
-    mismatch.allows_absent_keys = true;
-    std::optional<State> loaded = detail::decode_as<State>(saved, mismatch);
+    auto loaded = detail::from_stored<State>(saved, detail::StoredForm::keeps_later_fields());
     auto checked = loaded ? detail::StoredForm::of_state(saved, detail::saved_term(*loaded))
-                          : Error{mismatch.text()};
+                          : Error{loaded.error()};
     if (!checked) throw Exit{tuple(atom("bad_state"), binary(checked.error()))};
     form = std::move(checked).value();
-    return *std::move(loaded);
+    return std::move(loaded).value();
   }
+
+  std::optional<Result<Term>> reencoded(const Term& saved) const override {
+    if constexpr (std::is_same_v<State, NoState> || !detail::KeepsSaveState<Self, Actor>)
+      return std::nullopt;
+    else return detail::reencoded<State>(saved, false);
+  }
+
+  Term nested_defaults() const override { return detail::NestedDefaults::of<State>(); }
 
   Reaction handle_without_reply(const Term& message, bool is_cast = false) {
     const Outcome outcome = dispatch(message, nullptr);
+    // No code of the class has run, so its object can stay.
+    if (!outcome && detail::OnlyHasHandlers<Self, Actor> && is_self() &&
+        refuse_delivery(outcome.error()))
+      return noreply();
     if (!outcome) detail::fail_if_durable(outcome.error());
     if (!outcome && is_cast) detail::fail_if_transferred(outcome.error());
     if (!outcome) process().log(Severity::warning, "message dropped: " + outcome.error());

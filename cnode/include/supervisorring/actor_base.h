@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "supervisorring/gen_server.h"
+#include "supervisorring/result.h"
 #include "supervisorring/task.h"
 
 namespace supervisorring {
@@ -22,6 +23,8 @@ namespace detail {
 class TermWriter;
 enum class WithVersion : bool { no, yes };
 
+// The running handler is for a saved message or timer.
+bool is_delivery();
 // No handler takes the current message. Throws GenServer::Exit if it is a saved one (durable.h),
 // which must not be dropped.
 void fail_if_durable(std::string_view why);
@@ -86,8 +89,14 @@ class ActorBase : public GenServer {
                                                      detail::WithVersion) const {
     return std::nullopt;
   }
+  // Returns the encoding of what the state's type makes of a saved state, or nullopt if the class
+  // has no such type. The second lists the structs inside it (saved_term.h).
+  virtual std::optional<Result<Term>> reencoded(const Term&) const { return std::nullopt; }
+  virtual Term nested_defaults() const { return {}; }
 
  protected:
+  // Fails the running delivery, and keeps the object. Returns false if there is none.
+  static bool refuse_delivery(std::string_view why);
   // Runs a handler that is a coroutine. An exception that leaves it counts as in any other handler.
   void run(Task<> handler);
   // As Reply::after_checkpoint(), for a call that was not answered at once, or for no call.

@@ -121,6 +121,14 @@ Pending<R> call_child(std::string_view supervisor, const Id& id, std::string_vie
   });
 }
 
+// Casts to such a child without waiting, as Process::cast_child() in gen_server.h does.
+template <class Id, class... Arguments>
+void cast_child(std::string_view supervisor, const Id& id, std::string_view name,
+                const Arguments&... arguments) {
+  ActorBase::current().process().cast_child(atom(supervisor), as_term(id),
+                                            detail::request_of(name, arguments...));
+}
+
 // As the node of call_function(), this stands for one of the BEAM members that are up.
 inline Atom any_beam() { return Atom(GenServer::kAnyBeam); }
 

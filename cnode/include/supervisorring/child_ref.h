@@ -104,6 +104,16 @@ class ChildRef {
         });
   }
 
+  // Casts to the handler as cast_child() in awaitables.h does.
+  template <auto Handler, class... Arguments>
+  void cast(const Arguments&... arguments) const {
+    // It is no constraint, since a handler may cast to its own class.
+    static_assert(detail::Handles<Class, Handler, Arguments...>,
+                  "SR_HANDLERS has to list the handler, and the arguments have to fit it");
+    ActorBase::current().process().cast_child(supervisor_, id_,
+                                              detail::typed_request<Class, Handler>(arguments...));
+  }
+
  private:
   Term supervisor_, id_;
 };

@@ -79,6 +79,10 @@ class Mismatch {
   bool allows_absent_keys = false;
   // The keys tell the alternatives of a variant in a state apart.
   bool allows_other_keys = true;
+  // A saved message that both lacks a key and has another one may be misspelled.
+  bool allows_renamed_keys = true;
+  // Only a stored value fills a struct's LaterFields.
+  bool keeps_later_fields = false;
 
  private:
   std::nullopt_t in(const std::string& step) {

@@ -146,7 +146,39 @@
 // clang-format on
 
 namespace supervisorring {
+
+// As the member `later_fields` of a struct, it holds the stored fields that a later release has
+// added. So the old class can change and move that struct after a rollback, and a new struct has
+// none. Do not list the member. Comparisons ignore it.
+//
+//     struct Person { std::string name; LaterFields later_fields; };
+//     SR_MAP(Person, name);
+class LaterFields {
+ public:
+  LaterFields() = default;
+  explicit LaterFields(std::vector<Term::Pair> pairs) {
+    if (!pairs.empty()) map_ = Term::map(std::move(pairs));
+  }
+  std::span<const Term::Pair> pairs() const {
+    return map_.is_map() ? map_.pairs() : std::span<const Term::Pair>();
+  }
+  bool operator==(const LaterFields&) const { return true; }
+  std::strong_ordering operator<=>(const LaterFields&) const { return std::strong_ordering::equal; }
+
+ private:
+  Term map_;
+};
+
 namespace detail {
+
+template <class T>
+concept HasLaterFields = std::same_as<decltype(T::later_fields), LaterFields>;
+
+template <class T>
+std::span<const Term::Pair> later_fields_of([[maybe_unused]] const T& value) {
+  if constexpr (HasLaterFields<T>) return value.later_fields.pairs();
+  else return {};
+}
 
 struct AsStruct {
   std::string_view module;
@@ -204,7 +236,9 @@ constexpr bool omits_field() {
   using NotSaved = decltype(supervisorring_not_saved(static_cast<T**>(nullptr)));
   using Listed =
       boost::mp11::mp_append<NotSaved, boost::mp11::mp_transform<TypeOfField, Fields<T>>>;
-  return has_unlisted_field<T>(Listed());
+  if constexpr (HasLaterFields<T>)
+    return has_unlisted_field<T>(boost::mp11::mp_push_back<Listed, LaterFields>());
+  else return has_unlisted_field<T>(Listed());
 }
 
 // Tells whether the types show that a value of each has the same term.
@@ -262,6 +296,7 @@ SR_PER_LIBRARY std::vector<Term::Pair> encode_fields(const T& value) {
     static const Term kName = atom(key_of(field));
     pairs.emplace_back(kName, as_term(value.*field.pointer));
   });
+  for (const Term::Pair& later : later_fields_of(value)) pairs.push_back(later);
   return pairs;
 }
 
@@ -294,11 +329,23 @@ bool decode_field(Field& field, std::string_view name, const Term& term, Mismatc
   return true;
 }
 
+template <class T>
+LaterFields undeclared_fields(const Term& map) {
+  std::vector<Term::Pair> later;
+  for (const auto& [key, value] : map.pairs()) {
+    bool is_known = !key.is_atom() || key.is_atom(kStructKey) || key.is_atom(kVersionKey);
+    for_each_field<T>([&](auto field) { is_known = is_known || key.is_atom(key_of(field)); });
+    if (!is_known) later.emplace_back(key, value);
+  }
+  return LaterFields(std::move(later));
+}
+
 // Takes each field from the map.
 template <class T>
 std::optional<T> decode_fields(const Term& map, Mismatch& mismatch) {
   std::optional<T> value(std::in_place);
   std::size_t keys = Described<T, AsStruct> ? 1 : 0;
+  const char* absent = nullptr;
   for_each_field<T>([&](auto field) {
     if (!value) return;
     auto& member = (*value).*field.pointer;
@@ -309,11 +356,23 @@ std::optional<T> decode_fields(const Term& map, Mismatch& mismatch) {
                !mismatch.allows_absent_keys) {
       mismatch.because("the key is missing");
       value = mismatch.in_field(key_of(field));
+    } else {
+      absent = key_of(field);
     }
   });
-  const bool is_strict = mismatch.exactness == Mismatch::Exactness::required;
-  if (value && keys != map.size() && (is_strict || !mismatch.allows_other_keys))
+  if (!value || keys == map.size()) return value;
+
+  if (mismatch.exactness == Mismatch::Exactness::required || !mismatch.allows_other_keys)
     return mismatch.because("the map has other keys");
+  // The keys of an Elixir struct cannot be misspelled.
+  if (absent != nullptr && !mismatch.allows_renamed_keys && Described<T, AsMap>) {
+    mismatch.because("the key is missing");
+    return mismatch.in_field(absent);
+  }
+  if constexpr (HasLaterFields<T>) {
+    if (absent == nullptr && mismatch.keeps_later_fields)
+      value->later_fields = undeclared_fields<T>(map);
+  }
   return value;
 }
 

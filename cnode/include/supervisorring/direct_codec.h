@@ -316,8 +316,9 @@ class ValueWriter {
   template <class T>
   void write_whole(const T& value, [[maybe_unused]] WithVersion version = WithVersion::yes) {
     try {
-      if constexpr (For == Purpose::state) write_struct(value, version);
-      else write(value);
+      if constexpr (For == Purpose::reply) write(value);
+      else if (has_usual_form(value)) write_struct(value, version);
+      else out_.decline();
     } catch (const BadTerm&) { out_.decline(); }
   }
 
@@ -351,7 +352,7 @@ class ValueWriter {
   static bool has_usual_form([[maybe_unused]] const T& value) {
     if constexpr (DirectOptional<T> || DirectOutcome<T>) return static_cast<bool>(value);
     else if constexpr (HasShape<T, Shape::tuple>) return std::tuple_size_v<T> <= UINT8_MAX;
-    else return true;
+    else return later_fields_of(value).empty();
   }
 
   template <class T>

@@ -40,13 +40,10 @@ Term durable_message(const Given&... given) {
 // As a state, a row is refused if the type could not save it again without a loss.
 template <class T>
 T from_row(std::string_view collection, const Term& key, const Term& stored) {
-  Mismatch mismatch;
-  mismatch.exactness = Mismatch::Exactness::preferred;
-  mismatch.allows_absent_keys = true;
-  std::optional<T> value = decode_as<T>(stored, mismatch);
-  const auto checked = value ? StoredForm::keep_for_row(collection, key, stored, saved_term(*value))
-                             : Error{mismatch.text()};
-  if (checked) return *std::move(value);
+  Result<T> value = from_stored<T>(stored, StoredForm::keeps_later_fields());
+  const auto checked =
+      value ? StoredForm::of_state(stored, saved_term(*value)) : Error{value.error()};
+  if (checked) return std::move(value).value();
 
   constexpr std::size_t kShown = 100;
   throw GenServer::Exit{
@@ -160,6 +157,8 @@ void tell(const Retry& retry, std::string_view supervisor, const Id& id, std::st
 //       co_return before.value_or(0) + 1;
 //     }
 //
+// The fields that a later release has added to the row stay, unless the value is a Term.
+//
 // What init() or setup() puts before the saved state is loaded is kept only if the server has no
 // saved state. activate() can change rows, and upgrade() cannot. The functions for rows throw
 // std::logic_error in a function of after_save().
@@ -167,7 +166,14 @@ template <class Value>
 void put_row(std::string_view collection, const RowKey& key, const Value& value) {
   if constexpr (std::is_convertible_v<const Value&, std::string_view>)
     put_row(collection, key, binary(std::string_view(value)));
-  else put_row(collection, key, detail::saved_term(value));
+  else if constexpr (std::is_arithmetic_v<Value> ||
+                     !requires(const Term& term, Mismatch& mismatch) {
+                       Codec<Value>::decode(term, mismatch);
+                     })
+    put_row(collection, key, detail::saved_term(value));
+  else
+    put_row(collection, key, detail::saved_term(value),
+            {&detail::reencoded<Value>, detail::NestedDefaults::of<Value>()});
 }
 
 // Reads a row from the store, and returns its value, or nullopt if there is none. A handler sees

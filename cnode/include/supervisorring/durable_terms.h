@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "supervisorring/any_duration.h"
+#include "supervisorring/result.h"
 #include "supervisorring/term.h"
 
 namespace supervisorring::durable {
@@ -27,6 +28,9 @@ namespace supervisorring::durable {
 //       durable::after_save([left] { std::printf("%d tickets are left\n", left); });
 //     }
 void after_save(std::function<void()> effect);
+
+// Returns the time by which timers fire: that of the ring, or the clock of a test.
+std::chrono::sys_time<std::chrono::milliseconds> now();
 
 // Returns the map that the running request has carried, such as the context of a trace. It is empty
 // if there was none. call_child(), tell() and schedule() pass it on, also from a continuation.
@@ -139,6 +143,13 @@ class RowRange {
 
 // Adds or replaces a row.
 void put_row(std::string_view collection, const RowKey&, const Term& value);
+// durable.h passes this for a value of a C++ type, so that the row keeps its later fields.
+struct RowType {
+  using Reencode = Result<Term> (*)(const Term& stored, bool keeps_later_fields);
+  Reencode reencode = nullptr;
+  Term nested_defaults = {};
+};
+void put_row(std::string_view collection, const RowKey&, const Term& value, const RowType&);
 // Deletes a row, if it exists.
 void delete_row(std::string_view collection, const RowKey&);
 

@@ -192,6 +192,9 @@ class GenServer {
     // As a call of its pid, wherever it runs: one that moves or starts is waited for.
     void call_child(const Term& supervisor, const Term& id, Term request,
                     detail::AnyDuration timeout, Continuation then);
+    // As Supervisorring.cast, but it does not wait. It arrives at most once, and before this
+    // worker's later casts and calls by id.
+    void cast_child(const Term& supervisor, const Term& id, Term request);
     // `spec`: a WorkerSpec (specs.h) or any child spec as a term
     void start_child(const Term& supervisor, const Term& spec, Continuation then) {
       ask("start_child", supervisor, spec, std::move(then));
@@ -211,6 +214,10 @@ class GenServer {
     // missed in a handoff. Not ok: {already_started, Pid}, {not_running, ScopeOrName} or no_beam.
     void join(const Term& membership, Continuation then);
     void leave(const Term& membership);
+    // Sends the message to the members of {pg, Scope, Group}, or broadcasts it to {pubsub, Name,
+    // Topic}, by way of a BEAM. Messages keep their order, and arrive at most once. Those of a
+    // server on demand leave when its handler's state is saved, and not if that fails.
+    void publish(const Term& topic, Term message);
 
     // The message comes to handle_info, or goes to `to`.
     Timer send_after(detail::AnyDuration delay, Term message);

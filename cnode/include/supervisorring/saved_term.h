@@ -23,10 +23,12 @@
 // This is apart from the codecs because it decodes, and a reply's type may have no decoder.
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
 #include "supervisorring/described.h"
+#include "supervisorring/stored_form.h"
 
 namespace supervisorring::detail {
 
@@ -85,6 +87,7 @@ class StateEncoder {
         throw UnsavableField(std::string(key_of(field)) + ": " + cause.what());
       }
     });
+    for (const Term::Pair& later : later_fields_of(value)) pairs.push_back(later);
     return Codec<T>::assemble(std::move(pairs));
   }
 
@@ -169,5 +172,73 @@ template <class T>
 Term saved_term(const T& state) {
   return StateEncoder().encode(state);
 }
+
+// Decodes a state or a row, which may be older or newer than its type.
+template <class T>
+Result<T> from_stored(const Term& stored, bool keeps_later_fields) {
+  Mismatch mismatch;
+  mismatch.exactness = Mismatch::Exactness::preferred;
+  mismatch.allows_absent_keys = true;
+  mismatch.keeps_later_fields = keeps_later_fields;
+  std::optional<T> value = decode_as<T>(stored, mismatch);
+  if (!value) return Error{mismatch.text()};
+  return *std::move(value);
+}
+
+// Returns the encoding of what the type makes of a stored term.
+template <class T>
+Result<Term> reencoded(const Term& stored, bool keeps_later_fields) {
+  const Result<T> value = from_stored<T>(stored, keeps_later_fields);
+  if (!value) return Error{value.error()};
+  return saved_term(*value);
+}
+
+// Lists a new value of each struct inside a type. An earlier release learns from the list which of
+// the fields that it lacks have their defaults.
+class NestedDefaults {
+ public:
+  template <class T>
+  SR_PER_LIBRARY static const Term& of() {
+    static const Term kList = [] {
+      NestedDefaults found;
+      found.add_parts<T>();
+      return Term::list(std::move(found.structs_));
+    }();
+    return kList;
+  }
+
+ private:
+  template <class T>
+  SR_PER_LIBRARY void add() {
+    if constexpr (HasShape<T, Shape::fields>) {
+      // A struct may contain itself.
+      if (std::ranges::count(seen_, &kFormOf<T>) > 0) return;
+      seen_.push_back(&kFormOf<T>);
+      try {
+        if (Term fresh = saved_term(T()); fresh.is_map()) structs_.push_back(std::move(fresh));
+      } catch (const BadTerm&) {
+        // No stored value can have a default that cannot be saved.
+        return add_parts<T>();
+      }
+    }
+    add_parts<T>();
+  }
+
+  template <class T>
+  void add_parts() {
+    if constexpr (HasShape<T, Shape::fields>)
+      for_each_field<T>([this](auto field) { add<TypeOfField<decltype(field)>>(); });
+    else if constexpr (HasShape<T, Shape::list> || HasShape<T, Shape::optional>)
+      add<typename T::value_type>();
+    else if constexpr (HasShape<T, Shape::map>) add<typename T::mapped_type>();
+    else if constexpr (HasShape<T, Shape::tuple>)
+      [this]<template <class...> class Tuple, class... Part>(Tuple<Part...>*) {
+        (this->add<std::remove_cv_t<Part>>(), ...);
+      }(static_cast<T*>(nullptr));
+  }
+
+  std::vector<const void*> seen_;
+  std::vector<Term> structs_;
+};
 
 }  // namespace supervisorring::detail

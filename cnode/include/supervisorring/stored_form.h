@@ -13,16 +13,16 @@
 // | undefined                           | nil               | refused       |
 // | some keywords, in any order         | all, as declared  | refused       |
 // | a DateTime of another precision     | a DateTime        | refused       |
-// | a field of a later release          | no such key       | kept          |
 //
-// Lists are stricter because an element that both moves and changes is recognized only by a field
-// that has kept a value which no other element had, such as an id.
+// Lists are stricter because an element that both moves and changes cannot be recognized.
 //
-// An unknown field is also refused if its map lacks a declared one, since it may have been renamed.
+// It also keeps the fields of a later release, by the rules of guides/cpp/state.md. An unknown
+// field is refused if its map lacks a declared one, since it may have been renamed.
 #pragma once
 
 #include <memory>
-#include <string_view>
+#include <optional>
+#include <string>
 
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
@@ -33,21 +33,28 @@ class StoredForm {
  public:
   // The error has the path of the first field that would be lost or changed.
   static Result<StoredForm> of(const Term& stored, const Term& encoded);
-  // The same, but it keeps the fields that the type lacks, except in a takeover from a module.
+  // The same, but it keeps the fields that the type lacks.
+  static Result<StoredForm> with_later_fields(const Term& stored, const Term& encoded);
+  // The running server keeps them unless it takes over from a module, and of_state() follows that.
+  static bool keeps_later_fields();
   static Result<StoredForm> of_state(const Term& stored, const Term& encoded);
-  // The same for a row. The running handler keeps its form, in case that it puts the row again.
-  static Result<bool> keep_for_row(std::string_view collection, const Term& key, const Term& stored,
-                                   const Term& encoded);
-  // Returns the term to save, given the encoding of the state as it is now.
+  // Returns the error of of(), if that is about a field that the type lacks.
+  static std::optional<std::string> dropped_field(const Term& stored, const Term& encoded);
+
+  // Returns the term to save, given the encoding of the state as it is now. Throws GenServer::Exit
+  // with {not_saved, Text} if a server would lose a later field.
   Term restore(Term current) const;
   // Tells whether restore() returns its argument.
   bool keeps_nothing() const { return !loaded_; }
+  bool has_later_fields() const { return loaded_ && loaded_->full; }
 
  private:
+  // It is as of the last load or save.
   struct Loaded {
-    mutable Term stored, encoded;  // as of the last load or save
+    Term stored, encoded;
+    std::optional<Term> full;  // `encoded` with the later fields, if there were any
   };
-  std::unique_ptr<const Loaded> loaded_;  // It is null if the two are identical.
+  std::unique_ptr<Loaded> loaded_;  // It is null if the first two are identical.
 };
 
 // As ==, except that 0.0 and -0.0 differ.

@@ -39,6 +39,16 @@ bool has_tag_among(const Term& reason, const auto& tags) {
   return std::ranges::any_of(tags, [&](const char* tag) { return reason.is_tagged(tag, 2); });
 }
 
+// An application may exit with this tag too, so only the texts of an Actor count.
+bool is_refused_request(const Term& reason) {
+  if (!reason.is_tagged("bad_request", 2) || !reason[1].is_binary()) return false;
+  const std::string_view text = reason[1].bytes();
+  const std::string_view after_name = text.substr(std::min(text.find(' '), text.size()));
+  return text.starts_with("expected one of the requests ") ||
+         (text.find(':') + 1 == text.find(' ') &&
+          (after_name.starts_with(" argument ") || after_name.starts_with(" expected ")));
+}
+
 // Errors of conversion end with the offending term.
 std::string without_operand(const Term& text) {
   return shortened(text.bytes().substr(0, text.bytes().find(", got ")), kSummaryTextBytes);
@@ -111,7 +121,7 @@ std::string summary_within(const Term& reason, int depth) {
   if (head.is_atom("version") && detail.is_int64()) return name + " " + to_text(detail);
   if (head.is_atom("cpp_exception") && detail.is_binary())
     return std::string(kCppException) + ": " + without_operand(detail);
-  if (has_tag_among(reason, kWrapsText) && detail.is_binary())
+  if ((has_tag_among(reason, kWrapsText) && detail.is_binary()) || is_refused_request(reason))
     return name + ": " + without_operand(detail);
   return has_tag_among(reason, kWrapsReason) ? name + ": " + summary_within(detail, depth - 1)
                                              : name;

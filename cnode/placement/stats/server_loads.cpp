@@ -15,6 +15,8 @@ namespace {
 
 // A busy server reports every second, unless it has ended.
 constexpr Duration kLoadIsValid = std::chrono::seconds(3);
+// A batch of slow messages takes longer.
+constexpr Duration kLatenessIsValid = std::chrono::seconds(6);
 constexpr Duration kSlowestIsKept = std::chrono::minutes(1);
 // This is the default timeout of a call.
 constexpr std::uint64_t kCallerPatienceMs = 5'000;
@@ -38,6 +40,7 @@ ServerLoads::Load ServerLoads::Load::without_expired(Instant now) const {
     load.behind_since.reset();
   }
   if (now - slowest_at > kSlowestIsKept) load.report.slowest_ms = 0;
+  if (now - late.at > kLatenessIsValid) load.late = {};
   return load;
 }
 
@@ -45,13 +48,15 @@ ServerLoads::Load ServerLoads::Load::without_expired(Instant now) const {
 ServerLoads::State ServerLoads::Load::state() const {
   if (report.running_ms >= kCallerPatienceMs) return State::stuck;
   if (behind_since && reported_at - *behind_since >= kBacklogLasts) return State::backlog;
-  const bool is_slow = report.slowest_ms > 0 || report.running_ms >= kNotableRunMs;
+  if (late.behind_since && late.at - *late.behind_since >= kBacklogLasts) return State::backlog;
+  const bool is_slow = report.slowest_ms > 0 || late.ms > 0 || report.running_ms >= kNotableRunMs;
   return is_slow || report.queued >= kNotableQueue ? State::slow : State::ok;
 }
 
 bool ServerLoads::Load::is_harmless() const {
   return state() >= State::backlog && report.is_unawaited && report.refusals == 0 &&
-         report.queued < kLongQueue && std::chrono::milliseconds(report.running_ms) < kStalledAfter;
+         report.queued < kLongQueue &&
+         std::chrono::milliseconds(std::max(report.running_ms, late.ms)) < kStalledAfter;
 }
 
 Term ServerLoads::Load::term(const Term& id) const {
@@ -62,18 +67,33 @@ Term ServerLoads::Load::term(const Term& id) const {
                     {atom("queued"), Term::unsigned_integer(report.queued)},
                     {atom("open_calls"), Term::unsigned_integer(report.open_calls)},
                     {atom("running_ms"), Term::unsigned_integer(report.running_ms)},
-                    {atom("slowest_ms"), Term::unsigned_integer(report.slowest_ms)}});
+                    {atom("slowest_ms"), Term::unsigned_integer(report.slowest_ms)},
+                    {atom("late_ms"), Term::unsigned_integer(late.ms)}});
 }
 
 void ServerLoads::reported(const Term& id, const Report& report, Instant now) {
   Load& load = loads_[id];
   const Load before = load.without_expired(now);
-  load = {report, now, now, std::nullopt};
+  load = {report, now, now, std::nullopt, before.late};
   if (is_behind(report)) load.behind_since = before.behind_since.value_or(now);
   if (before.report.slowest_ms > report.slowest_ms) {
     load.report.slowest_ms = before.report.slowest_ms;
     load.slowest_at = before.slowest_at;
   }
+  sweep(now);
+}
+
+void ServerLoads::arrived_late(const Term& id, std::uint64_t late_ms, Instant now) {
+  Load& load = loads_[id];
+  const Lateness before = load.without_expired(now).late;
+  // Several senders report side by side, and the one that has waited longest counts.
+  if (late_ms < before.ms && now - before.at < kBacklogLasts) return;
+  load.late = {late_ms, now, std::nullopt};
+  if (late_ms >= kCallerPatienceMs) load.late.behind_since = before.behind_since.value_or(now);
+  sweep(now);
+}
+
+void ServerLoads::sweep(Instant now) {
   if (now - swept_at_ < kLoadIsValid) return;
   swept_at_ = now;
   std::erase_if(loads_, [now](const auto& each) {

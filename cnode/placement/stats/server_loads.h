@@ -13,7 +13,8 @@
 //     queued => Count,       the calls, casts and messages that wait for the handler
 //     open_calls => Count,   the calls without a reply, including the running and deferred ones
 //     running_ms => Ms,      how long the current callback has run
-//     slowest_ms => Ms}      the longest callback of the last minute, or 0 if none was slow
+//     slowest_ms => Ms,      the longest callback of the last minute, or 0 if none was slow
+//     late_ms => Ms}         how late saved messages arrive, as the members of their senders report
 //
 // It also has `harmless => true` if it is stuck or backlogged, but only with background work that
 // still makes progress. Such a server does not count.
@@ -35,9 +36,10 @@ class ServerLoads {
   struct Report {
     std::uint64_t open_calls = 0, queued = 0, running_ms = 0;
     std::uint64_t slowest_ms = 0, refusals = 0;  // since the previous report
-    bool is_unawaited = false;                   // No call of the application is queued or running.
+    bool is_unawaited = true;                    // No call of the application is queued or running.
   };
   void reported(const Term& id, const Report&, Instant now);
+  void arrived_late(const Term& id, std::uint64_t late_ms, Instant now);
 
   void forget(const Term& id) { loads_.erase(id); }
   void add_ids_to(std::unordered_set<Term>& ids) const {
@@ -50,16 +52,24 @@ class ServerLoads {
 
  private:
   enum class State : std::uint8_t { ok, slow, backlog, stuck };
+  struct Lateness {
+    std::uint64_t ms = 0;
+    Instant at;
+    std::optional<Instant> behind_since;
+  };
   struct Load {
     Report report;  // Its `slowest_ms` is that of `slowest_at`.
     Instant reported_at, slowest_at;
     std::optional<Instant> behind_since;
+    Lateness late;
 
     Load without_expired(Instant now) const;
     State state() const;
     bool is_harmless() const;
     Term term(const Term& id) const;
   };
+
+  void sweep(Instant now);
 
   std::unordered_map<Term, Load> loads_;  // by id
   Instant swept_at_{};

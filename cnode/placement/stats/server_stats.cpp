@@ -53,6 +53,9 @@ void ServerStats::trim() {
 
 void ServerStats::reported(const Term& id, const Term& load, Instant now) {
   const auto count = [&](const char* key) { return count_in_load(load, key); };
+  // It comes from a sender's member, and has nothing else.
+  if (count("late_ms") > 0) return loads_.arrived_late(id, count("late_ms"), now);
+
   retries_ += count("retry");
   refusals_ += count("refusal");
   crashes_ += count("crash");

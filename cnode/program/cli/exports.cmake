@@ -9,7 +9,7 @@ set(api
   detail::fail_if_transferred detail::doubles_in detail::list_of_doubles
   detail::start_offload_threads detail::on_behalf_of_worker
   detail::is_identical detail::resume_when_answered detail::run_coroutines detail::wait_for
-  detail::when_answered detail::TermReader detail::TermWriter)
+  detail::when_answered detail::TermReader detail::TermWriter detail::is_delivery)
 
 # The prefixes are those of functions, const functions, vtables and type information.
 set(patterns "")

@@ -24,6 +24,9 @@ constexpr std::size_t kAlarmsOfScan = 5'000, kMaxAlarms = 20'000;
 constexpr Duration kPagePause = std::chrono::milliseconds(10);
 // In a burst, calls compete with so many activations, and wait for so many timers of their server.
 constexpr std::size_t kMaxWaking = 32, kTimersAtOnce = 8;
+// Quick timers share their writes, up to all that a listing has, while they take less than this.
+constexpr Duration kTimersTake = std::chrono::milliseconds(100);
+constexpr std::size_t kMostDoublings = 4;
 // A server that takes longer to start, or then to answer, is slow by itself and must not hold up
 // the others.
 constexpr Duration kActivationCountsFor = std::chrono::milliseconds(500);
@@ -383,14 +386,19 @@ void Dispatcher::run_delivery(ProcessContext& context, const WakeupPtr& wakeup, 
                               WallMs confirmed) {
   const RowKind kind = queue.rows.front().queue.kind();
   const bool is_timer = kind == RowKind::timer;
-  if (is_timer && wakeup->timers == kTimersAtOnce) return void(wakeup->has_news = true);
+  if (is_timer && wakeup->timers >= kTimersAtOnce << wakeup->doublings)
+    return void(wakeup->has_news = true);
   if (is_timer) ++wakeup->timers;
   std::vector<Term> names;
   for (const MessageRow& row : queue.rows)
     if (wakeup->busy.insert(row.queue.term()).second) names.push_back(row.queue.term());
   const auto done = [this, wakeup, names, is_timer, listing = wakeup->listings](ProcessContext& own,
                                                                                 Delivery::End end) {
-    if (is_timer) --wakeup->timers;
+    if (is_timer && --wakeup->timers == 0) {
+      const Duration took = own.time().now - wakeup->listed_at;
+      if (took > kTimersTake && wakeup->doublings > 0) --wakeup->doublings;
+      else if (2 * took < kTimersTake && wakeup->doublings < kMostDoublings) ++wakeup->doublings;
+    }
     for (const Term& name : names) wakeup->busy.erase(name);
     if (end == Delivery::End::lost) return instance_lost(own, wakeup, Retry::yes);
     // A later listing has left this queue out.

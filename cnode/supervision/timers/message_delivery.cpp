@@ -21,6 +21,7 @@ constexpr std::int64_t kReportedPostponement = 8;
 constexpr Duration kConfirmationLasts = std::chrono::seconds(5);
 // A delivery that was queued accepts an older one, or each wait would cost a write.
 constexpr Duration kConfirmationOfWaiterLasts = std::chrono::seconds(20);
+constexpr std::chrono::milliseconds kReportedLateness{1'000};
 
 bool finds_passivated(const ServerAnswer& answer) {
   return answer.kind == ServerAnswer::Kind::unavailable &&
@@ -140,7 +141,9 @@ void MessageDelivery::enter_sending(ProcessContext& context) {
 void MessageDelivery::batch_answered(ProcessContext& context) {
   parts_.windows.close(batch_, context.time().now);
   while (const auto waiter = parts_.windows.take_waiter(batch_.target)) waiter(context);
+  const std::size_t first = delivered_;
   while (delivered_ < rows_.size() && answers_[delivered_].is("done")) ++delivered_;
+  report_lateness(context, first);
 
   // After a postponement, a write would again lie between the activation and the batch, so a
   // distant target could be gone each time. Its activation has just succeeded, and needs no guard.
@@ -150,6 +153,19 @@ void MessageDelivery::batch_answered(ProcessContext& context) {
 
   end_turn(context);
   if (!is_abandoned()) leave_sending(context);
+}
+
+// The backlog lies with the senders, so the target's member cannot see it.
+void MessageDelivery::report_lateness(ProcessContext& context, std::size_t first) const {
+  std::chrono::milliseconds late{};
+  for (std::size_t index = first; index < delivered_; ++index)
+    late = std::max(late, wall_ms(context) - rows_[index].due);
+  if (late < kReportedLateness) return;
+
+  const auto [supervisor, id] = key_of_server(target());
+  const Term load = Term::map({{atom("late_ms"), integer(late.count())}});
+  context.send_noconnect(tuple(supervisor, target_pid_.node()),
+                         tuple(atom("server_load"), id, load));
 }
 
 // The requests may have overtaken each other, but the first of them is never early.

@@ -44,6 +44,7 @@ class MessageDelivery final : public HandlerDelivery {
   void got_room(ProcessContext&);
   void enter_sending(ProcessContext&);
   void batch_answered(ProcessContext&);
+  void report_lateness(ProcessContext&, std::size_t first) const;
   void leave_sending(ProcessContext&);
   void reactivated(ProcessContext&, const ServerAnswer&);
   void enter_burying(ProcessContext&);

@@ -52,6 +52,12 @@ void ActorBase::note_handler(bool only_reads, bool is_coroutine) {
   if (runner != nullptr) runner->note_handler(only_reads, is_coroutine);
 }
 
+bool ActorBase::refuse_delivery(std::string_view why) {
+  if (!detail::is_delivery()) return false;
+  ChildStrand::running().server_runner()->refuse_delivery(tuple(atom("bad_request"), binary(why)));
+  return true;
+}
+
 void ActorBase::run(Task<> handler) {
   if (handler_) throw std::logic_error("a handler was started while another one is suspended");
   ChildStrand::running().before_coroutine();

@@ -36,6 +36,13 @@ struct Erpc {
   Duration timeout;
   RequestId request;
 };
+// These two go through the child's Outlet.
+struct CastChild {
+  Term supervisor, id, request, meta;
+};
+struct Publish {
+  Term topic, message;
+};
 struct Reply {
   Term from, value;
 };
@@ -165,11 +172,11 @@ struct ReadRows {
   RequestId request;
 };
 
-using Any = std::variant<Send, Cast, Call, Erpc, Reply, Defer, Monitor, Demonitor, Link, Unlink,
-                         TrapExits, SendExit, StartTimer, CancelTimer, Log, KeepFile, ClaimEpoch,
-                         Checkpoint, Join, Leave, LeaveAll, BeginStream, EndStream, ShowState,
-                         InitDone, SlowSetup, Previewed, Flushed, Frozen, StateTooLarge, StateTaken,
-                         End, ServerFrozen, ServerReport, ReadRows>;
+using Any = std::variant<Send, Cast, Call, Erpc, CastChild, Publish, Reply, Defer, Monitor,
+                         Demonitor, Link, Unlink, TrapExits, SendExit, StartTimer, CancelTimer, Log,
+                         KeepFile, ClaimEpoch, Checkpoint, Join, Leave, LeaveAll, BeginStream,
+                         EndStream, ShowState, InitDone, SlowSetup, Previewed, Flushed, Frozen,
+                         StateTooLarge, StateTaken, End, ServerFrozen, ServerReport, ReadRows>;
 
 }  // namespace child_action
 

@@ -118,7 +118,7 @@ int ChildStrand::handle_mailbox() {
       handle_urgent();
       continue;
     }
-    if (mailbox_.is_blocked(Mailbox::congested | Mailbox::suspended)) break;
+    if (mailbox_.is_blocked(Mailbox::congested | Mailbox::emitting | Mailbox::suspended)) break;
     const auto next = next_event();
     if (!next) break;
     // This handler may take long, and the replies of earlier ones must not wait for it.
@@ -373,6 +373,8 @@ void ChildStrand::handle_message(const Term& message, WallMs deadline) {
     work().request = message;
     return guarded("handle_cast", [&] { react(object_->handle_cast(message[1])); });
   }
+  if (message.is_tagged("system", 3) && message[2].is_tagged("replace_state", 2))
+    return guarded("save_state", [&] { server_runner_->replace_state(message[1], message[2][1]); });
   if (message.is_tagged("system", 3))
     return message[2].is_atom("suspend") ? handle_suspend(message[1])
                                          : show_state(*this, message[1], message[2]);

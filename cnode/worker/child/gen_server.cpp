@@ -27,10 +27,14 @@ GenServer::Timer start_own_timer(ChildStrand& strand, detail::AnyDuration delay,
 
 }  // namespace
 
+bool detail::is_delivery() {
+  const ServerLayer* const server =
+      ChildStrand::runs_any() ? ChildStrand::running().server() : nullptr;
+  return server != nullptr && server->is_delivery();
+}
+
 void detail::fail_if_durable(std::string_view why) {
-  const ServerLayer* const server = ChildStrand::running().server();
-  if (server != nullptr && server->is_delivery())
-    throw GenServer::Exit{tuple(atom("bad_request"), binary(why))};
+  if (is_delivery()) throw GenServer::Exit{tuple(atom("bad_request"), binary(why))};
 }
 
 void detail::fail_if_transferred(std::string_view why) {
@@ -114,6 +118,29 @@ void GenServer::Process::call_child(const Term& supervisor, const Term& id, Term
          }
          then({answer.ok, answer.ok ? answer.value : exit_reason(answer.value)});
        });
+}
+
+void GenServer::Process::cast_child(const Term& supervisor, const Term& id, Term request) {
+  if (!supervisor.is_atom())
+    throw std::invalid_argument("cast_child: expected an atom as the supervisor, got " +
+                                to_text(supervisor, 100));
+  strand_.act(action::CastChild{supervisor, id, std::move(request), strand_.meta()});
+}
+
+void GenServer::Process::publish(const Term& topic, Term message) {
+  const bool is_topic =
+      topic.is_tagged("pg", 3) || (topic.is_tagged("pubsub", 3) && topic[2].is_binary());
+  if (!is_topic || !topic[1].is_atom())
+    throw std::invalid_argument(
+        "publish: expected {pg, Scope, Group} or {pubsub, Name, Binary}, got " +
+        to_text(topic, 100));
+
+  const auto emit = [&strand = strand_, topic, message = std::move(message)] {
+    strand.act(action::Publish{topic, message});
+  };
+  ServerRunner* const server = strand_.server_runner();
+  if (server != nullptr && server->may_post()) server->after_save(emit);
+  else emit();
 }
 
 std::function<void(Term)> GenServer::Process::when_done(Continuation then) {

@@ -221,7 +221,7 @@ Mailbox::TurnEnd Mailbox::end_turn(Wants wants, std::size_t handled_bytes,
   if (wants == Wants::nothing) dropped.swap(events_);
   const bool has_event = wants == Wants::its_batch || (wants == Wants::any && !events_.empty());
   is_scheduled_ = (wants != Wants::nothing && !urgent_.empty()) ||
-                  (has_event && !is_blocked(congested | suspended));
+                  (has_event && !is_blocked(congested | emitting | suspended));
   return {.has_more = is_scheduled_, .for_actions = append(actions)};
 }
 

@@ -33,7 +33,7 @@ class Mailbox {
   // After `yes`, the caller has to schedule a turn, or to tell the node's thread of new actions.
   enum class [[nodiscard]] Wake : bool{no, yes};
   // Why events wait. sys:suspend/1 is only `asked` until the messages before it are handled.
-  enum Block : std::uint8_t { congested = 1, suspended = 2, suspend_asked = 4 };
+  enum Block : std::uint8_t { congested = 1, suspended = 2, suspend_asked = 4, emitting = 8 };
   struct Queued {
     ChildEvent event;
     std::uint32_t size = 0;

@@ -178,6 +178,9 @@ void NativeChild::handle_system(ProcessContext& context, const Term& message) {
   }
   // A release upgrade changes no C++ code, so the state stays as it is.
   if (request.is_tagged("change_code", 4) && is_suspended) return context.reply(from, atom("ok"));
+  // A handoff would pass the request on to an instance that may be of another language.
+  if (request.is_tagged("replace_state", 2) && server() && just_runs() && !is_suspended)
+    return deliver(context, Term(message));
   if (request.is_atom("suspend")) {
     if (!handoff()) strand_->mailbox().block(Mailbox::suspend_asked);
     else resume_proxy(context, [] {});
@@ -337,6 +340,8 @@ void NativeChild::dispatch(ProcessContext& context, ChildAction& any) {
       [&](const action::Call& a) {
         context.call(a.to, a.message, {a.timeout}, answering(a.request));
       },
+      [&](const action::CastChild& a) { emit(context, a); },
+      [&](const action::Publish& a) { emit(context, a); },
       [&](const action::Unlink& a) { context.unlink(a.pid); },
       [&](const action::SendExit& a) { context.exit_signal(a.pid, a.reason); },
       [&](const action::Log& a) { context.log(a.level, describe() + ": " + a.text); },
@@ -403,7 +408,24 @@ CallContinuation NativeChild::answering(RequestId request) {
   };
 }
 
+void NativeChild::emit(ProcessContext& context, Outlet::Item item) {
+  const auto emptied = [this](ProcessContext& own) {
+    strand_->unblock(Mailbox::emitting);
+    check_drained(own);
+    finish_end(own);
+  };
+  if (!rare().outlet)
+    rare_->outlet = std::make_unique<Outlet>(runtime_.beams, strand_->child(), emptied);
+  rare_->outlet->add(context, std::move(item));
+  if (rare_->outlet->is_full()) strand_->mailbox().block(Mailbox::emitting);
+}
+
 void NativeChild::perform(ProcessContext& context, const action::Erpc& erpc) {
+  if (is_emitting()) emit(context, [this, erpc](ProcessContext& own) { begin_erpc(own, erpc); });
+  else begin_erpc(context, erpc);
+}
+
+void NativeChild::begin_erpc(ProcessContext& context, const action::Erpc& erpc) {
   CallContinuation then = answering(erpc.request);
   const Term node = erpc.node.is_atom(GenServer::kAnyBeam) ? any_beam() : erpc.node;
   if (node.is_nil()) return then(context, {false, tuple(atom("erpc"), atom("no_beam"))});
@@ -507,7 +529,7 @@ void NativeChild::answer_start(ProcessContext& context, NativeStartResult result
 }
 
 void NativeChild::finish_end(ProcessContext& context) {
-  if (!rare_ || !rare_->end_reason || starting_) return;
+  if (!rare_ || !rare_->end_reason || starting_ || is_emitting()) return;
   const bool has_work = rare_->open_checkpoints > 0 || !rare_->to_global.empty() ||
                         (rare_->memberships && rare_->memberships->is_passing());
   if (handoff() && !handoff()->may_end(context, has_work)) return;
@@ -528,7 +550,7 @@ void NativeChild::perform(ProcessContext& context, const action::Defer& call) {
 }
 
 bool NativeChild::has_open_calls(Instant now) const {
-  return rare_->open_checkpoints > 0 || !rare_->stream_monitors.empty() ||
+  return rare_->open_checkpoints > 0 || !rare_->stream_monitors.empty() || is_emitting() ||
          (server() && !server()->is_settled()) ||
          std::ranges::any_of(rare_->deferred,
                              [now](const auto& call) { return call.second > now; });

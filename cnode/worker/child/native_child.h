@@ -14,6 +14,7 @@
 #include "worker/child/child_handoff.h"
 #include "worker/child/memberships.h"
 #include "worker/child/native_process.h"
+#include "worker/child/outlet.h"
 #include "worker/child/strand_reports.h"
 #include "worker/child/stuck_callbacks.h"
 #include "worker/server/server_front.h"
@@ -107,6 +108,9 @@ class NativeChild : public MailboxProcess, private ChildHandoff::Child {
 
   bool handle_stream_message(const Term& message);
 
+  void emit(ProcessContext&, Outlet::Item);
+  bool is_emitting() const { return rare_ && rare_->outlet && rare_->outlet->is_busy(); }
+
   Memberships& memberships();
   void begin_with_global_name(ProcessContext&);
   Term any_beam() const;  // [] if none is up
@@ -123,6 +127,7 @@ class NativeChild : public MailboxProcess, private ChildHandoff::Child {
 
   void dispatch(ProcessContext&, ChildAction&);
   void perform(ProcessContext&, const child_action::Erpc&);
+  void begin_erpc(ProcessContext&, const child_action::Erpc&);
   void perform(ProcessContext&, const child_action::Reply&);
   void perform(ProcessContext&, const child_action::StateTaken&);
   void end_stand_in(ProcessContext&);
@@ -180,6 +185,7 @@ class NativeChild : public MailboxProcess, private ChildHandoff::Child {
     std::vector<ChildAction> unperformed;  // they wait while the port is full
     std::unordered_map<Term, Term> stream_monitors, streams_by_monitor;  // of the open streams
     std::unique_ptr<Memberships> memberships;
+    std::unique_ptr<Outlet> outlet;
     std::list<ChildAction> to_global;  // the name of the first is being looked up
     // These wait for the claim of `number`.
     std::vector<RequestId> epoch_requests;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <map>
 #include <optional>
 #include <string>
 #include <unordered_map>
@@ -10,14 +9,14 @@
 
 #include "supervisorring/elixir_types.h"
 #include "worker/child/child_strand.h"
+#include "worker/child/later_fields.h"
 
 namespace supervisorring::detail {
 namespace {
 
 constexpr std::size_t kShownOfValue = 100;
 
-// A map from another node is in that node's order, in which a lookup takes linear time.
-Term sorted_map(const Term& map) { return Term::map({map.pairs().begin(), map.pairs().end()}); }
+using later_fields::sorted_map;
 
 // Returns a keyword list without repeated keys as a map.
 std::optional<Term> keywords_as_map(const Term& term) {
@@ -58,20 +57,16 @@ bool has_tag(const Term& term) {
   return term.is_tagged(kVariantTag, 3) || term.is_tagged(kSomeTag, 2);
 }
 
-bool is_field(const Term& map, const Term& key) {
-  return key.is_atom() && !key.is_atom("__struct__") && !key.is_atom("__version__") &&
-         !is_mapset_version(map, key);
-}
-
-Term module_of(const Term& map) {
-  const Term* const module = map.find("__struct__");
-  return module != nullptr ? *module : Term();
-}
-
 // ---- loading ---------------------------------------------------------------------------------
 
 struct FieldLoss {
   std::string path, cause;
+  bool is_dropped = false;
+
+  std::string text() const {
+    const std::string shown = path.substr(path.starts_with('.') ? 1 : 0);
+    return shown.empty() ? cause : shown + ": " + cause;
+  }
 };
 enum class InList : bool { no, yes };
 
@@ -98,8 +93,10 @@ std::optional<FieldLoss> find_loss_in_map(const Term& stored, const Term& encode
     if (key.is_atom("__struct__") && is_untagged_state(known) && in_list == InList::no) continue;
     std::optional<FieldLoss> loss;
     if (again == nullptr)
-      loss = {"", key.is_atom("__struct__") ? "it would be dropped: declare the type with SR_STRUCT"
-                                            : "it would be dropped, since the C++ type lacks it"};
+      loss = {"",
+              key.is_atom("__struct__") ? "it would be dropped: declare the type with SR_STRUCT"
+                                        : "it would be dropped, since the C++ type lacks it",
+              true};
     else if (key.is_atom("microsecond") && has_time_precision(stored) && in_list == InList::no &&
              value.is_tuple(2) && again->is_tuple(2))
       loss = find_loss(value[0], (*again)[0], in_list);
@@ -129,41 +126,14 @@ std::optional<FieldLoss> find_loss(const Term& stored, const Term& encoded, InLi
                              to_text(encoded, kShownOfValue)};
   for (std::size_t i = 0; i < stored.size(); ++i)
     if (auto loss = find_loss(stored[i], encoded[i], are_lists ? InList::yes : in_list))
-      return FieldLoss{"[" + std::to_string(i) + "]" + loss->path, loss->cause};
+      return FieldLoss{"[" + std::to_string(i) + "]" + loss->path, loss->cause, loss->is_dropped};
   return std::nullopt;
-}
-
-// Removes the fields that a later release has added.
-Term without_later_fields(const Term& stored, const Term& encoded) {
-  if (is_identical(stored, encoded) || has_tag(stored) || has_tag(encoded)) return stored;
-  const bool are_lists =
-      stored.is_proper_list() && encoded.is_proper_list() && stored.size() == encoded.size();
-  if (are_lists || (stored.is_tuple() && encoded.is_tuple(stored.size()))) {
-    std::vector<Term> elements;
-    elements.reserve(stored.size());
-    for (std::size_t i = 0; i < stored.size(); ++i)
-      elements.push_back(without_later_fields(stored[i], encoded[i]));
-    return are_lists ? Term::list(std::move(elements)) : Term::tuple(std::move(elements));
-  }
-  if (!stored.is_map() || !encoded.is_map()) return stored;
-
-  const Term given = sorted_map(stored), known = sorted_map(encoded);
-  const bool has_all = std::ranges::all_of(known.pairs(), [&](const Term::Pair& pair) {
-    return !is_field(known, pair.first) || given.find(pair.first) != nullptr;
-  });
-  std::vector<Term::Pair> pairs;
-  for (const auto& [key, value] : given.pairs()) {
-    const Term* const again = known.find(key);
-    if (again != nullptr) pairs.emplace_back(key, without_later_fields(value, *again));
-    else if (!has_all || !is_field(given, key)) pairs.emplace_back(key, value);
-  }
-  return Term::map(std::move(pairs));
 }
 
 // ---- saving ----------------------------------------------------------------------------------
 
 // One part of a state: as it was stored, as it was encoded after the load, and as it is now.
-// Invariant: the first two have the same shape, apart from the fields of a later release.
+// Invariant: the first two have the same shape.
 struct StatePart {
   const Term &stored, &encoded, &current;
   bool is_upgraded = false;  // The version has risen, so the new fields are written.
@@ -192,12 +162,6 @@ Term StatePart::restored_map() const {
       pairs.emplace_back(key, StatePart{*was, *loaded, value, upgrades}.restored());
     else if (!stays_absent) pairs.emplace_back(key, value);
   }
-  // A variant may hold another struct by now.
-  const bool is_same_struct = module_of(known) == module_of(current);
-  for (const auto& [key, value] : given.pairs())
-    if (is_same_struct && is_field(given, key) && known.find(key) == nullptr &&
-        current.find(key) == nullptr)
-      pairs.emplace_back(key, value);
   if (const Term* const version = is_set ? given.find("version") : nullptr)
     pairs.emplace_back(atom("version"), *version);
   if (const Term* const module = given.find("__struct__");
@@ -225,57 +189,7 @@ Term StatePart::restored_keywords(const Term& given, const Term& known) const {
   return Term::list(std::move(entries));
 }
 
-// Finds the element of a list from which a changed map has come, by the fields whose values no
-// other element had, as is the case with an id.
-class ElementFinder {
- public:
-  explicit ElementFinder(const Term& list) {
-    for (std::size_t i = 0; i < list.size(); ++i) {
-      if (!list[i].is_map()) continue;
-      for (const auto& [key, value] : list[i].pairs())
-        if (const auto [owner, is_first] = owners_.try_emplace(tuple(key, value), i); !is_first)
-          owner->second.reset();
-    }
-  }
-
-  std::optional<std::size_t> origin_of(const Term& map, const std::vector<bool>& is_taken) const {
-    std::map<std::size_t, int> votes;
-    for (const auto& [key, value] : map.pairs()) {
-      const auto owner = owners_.find(tuple(key, value));
-      if (owner != owners_.end() && owner->second && !is_taken[*owner->second])
-        ++votes[*owner->second];
-    }
-    if (votes.empty()) return std::nullopt;
-    return std::ranges::max_element(votes, {}, [](const auto& each) { return each.second; })->first;
-  }
-
- private:
-  std::unordered_map<Term, std::optional<std::size_t>> owners_;  // by {Key, Value}
-};
-
-// The numbers of elements that only the old list has, and only the new one.
-struct ListChange {
-  std::ptrdiff_t gone, arrived;
-
-  // Tells an edit of `was` from an unrelated element, which must not get its unknown fields.
-  bool may_be_edit(const Term& was, const Term& now) const {
-    if (!was.is_map() || !now.is_map()) return true;
-
-    std::size_t fields = 0, kept = 0;
-    for (const auto& [key, value] : now.pairs()) {
-      if (!is_field(now, key)) continue;
-      const Term* const before = was.find(key);
-      ++fields;
-      if (before != nullptr && *before == value) ++kept;
-    }
-    if (2 * kept >= fields) return true;
-
-    // If elements were removed, one of them may have had an equal field by chance.
-    return arrived >= gone && (kept > 0 || arrived == 1);
-  }
-};
-
-// An element is recognized by its value, a changed one by its fields, and else by its position.
+// An element is recognized by its value, and else by its position. Only a spelling is at stake.
 Term StatePart::restored_list() const {
   std::vector<std::optional<std::size_t>> origins(current.size());
   std::vector<bool> is_taken(encoded.size());
@@ -303,19 +217,8 @@ Term StatePart::restored_list() const {
     return first;
   });
 
-  const ListChange change{.gone = std::count(is_taken.begin(), is_taken.end(), false),
-                          .arrived = std::count(origins.begin(), origins.end(), std::nullopt)};
-  const auto if_edited = [&](std::optional<std::size_t> from, std::size_t i) {
-    return from && change.may_be_edit(encoded[*from], current[i]) ? from : std::nullopt;
-  };
-  std::optional<ElementFinder> finder;
-  match_by([&](std::size_t i) -> std::optional<std::size_t> {
-    if (!current[i].is_map()) return std::nullopt;
-    if (!finder) finder.emplace(encoded);
-    return if_edited(finder->origin_of(current[i], is_taken), i);
-  });
   match_by([&](std::size_t i) {
-    return i < encoded.size() && !is_taken[i] ? if_edited(i, i) : std::nullopt;
+    return encoded.size() == current.size() && !is_taken[i] ? std::optional(i) : std::nullopt;
   });
 
   std::vector<Term> elements;
@@ -343,39 +246,67 @@ Term StatePart::restored() const {
   return Term::tuple(std::move(elements));
 }
 
+ServerLayer* running_server() {
+  return ChildStrand::runs_any() ? ChildStrand::running().server() : nullptr;
+}
+
+// A plain child would end, and lose all of a state that it has not saved.
+void refuse_loss(const std::string& text) {
+  if (!ChildStrand::runs_any() || ChildStrand::running().is_server())
+    throw GenServer::Exit{tuple(atom("not_saved"), binary(text))};
+  ChildStrand::running().log(LogLevel::warning, "it is saved although " + text);
+}
+
 }  // namespace
 
 Result<StoredForm> StoredForm::of(const Term& stored, const Term& encoded) {
   StoredForm form;
   if (is_identical(stored, encoded)) return form;
-  if (const auto loss = find_loss(stored, encoded, InList::no)) {
-    const std::string path = loss->path.substr(loss->path.starts_with('.') ? 1 : 0);
-    return Error{path.empty() ? loss->cause : path + ": " + loss->cause};
-  }
+  if (const auto loss = find_loss(stored, encoded, InList::no)) return Error{loss->text()};
   // Often the class has only added a field, and the two terms need not be kept.
   if (!is_identical(StatePart{stored, encoded, encoded}.restored(), encoded))
-    form.loaded_ = std::make_unique<const Loaded>(Loaded{stored, encoded});
+    form.loaded_ = std::make_unique<Loaded>(stored, encoded, std::nullopt);
   return form;
 }
 
-Result<StoredForm> StoredForm::of_state(const Term& stored, const Term& encoded) {
-  Result<StoredForm> exact = of(stored, encoded);
-  const ServerLayer* const server =
-      ChildStrand::runs_any() ? ChildStrand::running().server() : nullptr;
-  if (exact || (server != nullptr && server->takes_over())) return exact;
-
-  Result<StoredForm> form = of(without_later_fields(stored, encoded), encoded);
-  if (form) form->loaded_ = std::make_unique<const Loaded>(Loaded{stored, encoded});
+Result<StoredForm> StoredForm::with_later_fields(const Term& stored, const Term& encoded) {
+  const Term full = later_fields::found_in(stored, encoded);
+  Result<StoredForm> form = of(stored, full);
+  if (form && !is_identical(full, encoded))
+    form->loaded_ = std::make_unique<Loaded>(stored, encoded, full);
   return form;
+}
+
+bool StoredForm::keeps_later_fields() {
+  return running_server() == nullptr || !running_server()->takes_over();
+}
+
+Result<StoredForm> StoredForm::of_state(const Term& stored, const Term& encoded) {
+  return keeps_later_fields() ? with_later_fields(stored, encoded) : of(stored, encoded);
+}
+
+std::optional<std::string> StoredForm::dropped_field(const Term& stored, const Term& encoded) {
+  const auto loss = find_loss(stored, encoded, InList::no);
+  return loss && loss->is_dropped ? std::optional(loss->text()) : std::nullopt;
 }
 
 Term StoredForm::restore(Term current) const {
   if (!loaded_) return current;
 
-  // Otherwise an entry that is erased and later added again would get its unknown fields back.
-  loaded_->stored = StatePart{loaded_->stored, loaded_->encoded, current}.restored();
-  loaded_->encoded = std::move(current);
-  return loaded_->stored;
+  auto& [stored, encoded, full] = *loaded_;
+  Term carried = current;
+  if (full) {
+    const Term defaults = running_server() != nullptr ? running_server()->defaults() : Term();
+    auto [value, loss] = later_fields::carry(*full, encoded, current, defaults);
+    if (!loss.empty()) refuse_loss(loss);
+    carried = std::move(value);
+  }
+
+  // Otherwise an entry that is erased and later added again would get its later fields back.
+  stored = StatePart{stored, full ? *full : encoded, carried}.restored();
+  encoded = std::move(current);
+  if (full) full = std::move(carried);
+  return stored;
 }
 
 // It does not recurse, since a field of the type Term can be of any depth.

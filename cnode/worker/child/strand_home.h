@@ -2,6 +2,7 @@
 // the node ends may still use it.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <memory>
@@ -50,6 +51,7 @@ struct StrandHome {
   SharedDurations calls = {};
   std::function<Time()> clock = {};                // see NativeRuntime::set_clock()
   std::shared_ptr<const RingTime> ring_time = {};  // It is set like `node`, except in a TestWorker.
+  std::atomic<std::int64_t> test_clock_ms = 0;     // It is 0 outside of a sandbox.
   // A TestWorker takes the operations of durable.h here. A time is that of postpone().
   using Post = std::variant<TablePost, std::chrono::milliseconds>;
   std::function<void(const Post&)> on_post = {};

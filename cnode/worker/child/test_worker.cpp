@@ -201,6 +201,12 @@ void TestWorkerBase::Impl::perform(const ChildAction& any) {
                          [&](const action::Cast& a) {
                            sent.push_back({a.to, a.message});
                          },
+                         [&](const action::CastChild& a) {
+                           sent.push_back({tuple(a.supervisor, a.id), a.request});
+                         },
+                         [&](const action::Publish& a) {
+                           sent.push_back({a.topic, a.message});
+                         },
                          [&](const action::Call& a) { ask(a.to, a.message, a.request); },
                          [&](const action::Erpc& a) { ask(a.node, a.mfa, a.request); },
                          [&](const action::ClaimEpoch& a) { ask({}, atom("epoch"), a.request); },

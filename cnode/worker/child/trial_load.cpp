@@ -4,6 +4,7 @@
 #include <mutex>
 
 #include "worker/child/child_strand.h"
+#include "worker/child/user_code.h"
 #include "worker/server/server_record.h"
 #include "worker/threads/inline_worker_pool.h"
 
@@ -33,6 +34,16 @@ std::optional<Term> trial_load(const WorkerRegistry& registry, const SupervisedC
   const std::lock_guard lock(home->mutex);
   home->over = true;
   return reason;
+}
+
+Result<Term> check_import(const WorkerRegistry& registry, const Term& start, const Term& state) {
+  const Result<Worker> worker = registry.resolve(start);
+  if (!worker) return Error{worker.error()};
+  try {
+    const std::unique_ptr<GenServer> object = (*worker->make)();
+    if (!object) return Error{"the factory gave no object"};
+    return ServerLayer::check_import(*object, state);
+  } catch (...) { return Error{to_text(reason_of_exception(), 500)}; }
 }
 
 }  // namespace supervisorring

@@ -14,4 +14,8 @@ namespace supervisorring {
 std::optional<Term> trial_load(const WorkerRegistry&, const SupervisedChild&, const Term& start,
                                const Term& stored);
 
+// Returns {Version, State} for a record of that server, or why its class could not load the state
+// without a loss. No callback runs.
+Result<Term> check_import(const WorkerRegistry&, const Term& start, const Term& state);
+
 }  // namespace supervisorring

@@ -1,7 +1,9 @@
 #include "worker/remote/worker_host.h"
 
 #include "otp/node/ring_time.h"
+#include "otp/term/answer.h"
 #include "worker/child/native_child.h"
+#include "worker/child/trial_load.h"
 #include "worker/remote/worker_messages.h"
 
 namespace supervisorring {
@@ -93,6 +95,12 @@ void WorkerHost::handle_input(ProcessContext& context, const Term& input) {
 
   if (input.is_tagged("hello", 2)) {
     runtime_.impl().control = input[1];
+  } else if (input.is_tagged("test_clock", 2)) {
+    runtime_.impl().home->test_clock_ms = input[1].to_int64();
+  } else if (input.is_tagged("check_import", 4)) {
+    const Result<Term> checked = check_import(registry_, input[2], input[3]);
+    const Term answer = checked ? ok_answer(*checked) : error_answer(binary(checked.error()));
+    tell(tuple(atom("checked"), input[1], answer));
   } else if (input.is_tagged("turn_back_calls", 2)) {
     runtime_.turn_back_calls(Instant(Duration(input[1].to_int64())));
   } else if (input.is_tagged("read_lease", 2)) {

@@ -14,6 +14,10 @@
 //     Event = {started, Result} | {store, Number, Request} | {supervisor, Message} | heavy
 //           | {ended, Reason, CodeStillRuns} | released
 //     Request = {checkpoint, Bytes} | {commit, Record, Edits} | {read_rows, Query} | claim_epoch
+//
+// erl/server/supervisorring_test_workers.erl stands in for the port program in a test. It also
+// sends {test_clock, Ms}, and {check_import, Tag, Start, State} for the news {checked, Tag,
+// Result}.
 #pragma once
 
 #include <vector>

@@ -6,7 +6,6 @@
 #include "otp/term/extent.h"
 #include "supervisorring/actor_base.h"
 #include "supervisorring/durable_terms.h"
-#include "supervisorring/stored_form.h"
 #include "worker/child/child_strand.h"
 #include "worker/rows/row_format.h"
 
@@ -73,9 +72,14 @@ struct RowRangeReader {
 };
 
 void put_row(std::string_view collection, const RowKey& key, const Term& value) {
+  put_row(collection, key, value, {});
+}
+
+void put_row(std::string_view collection, const RowKey& key, const Term& value,
+             const RowType& type) {
   if (const auto cause = too_deep_to_share(measure(value)))
     throw GenServer::Exit{unsupported_term(*cause)};
-  server_with_rows().change_row(name_of_row(collection, key), value);
+  server_with_rows().change_row(name_of_row(collection, key), value, type);
 }
 
 void delete_row(std::string_view collection, const RowKey& key) {
@@ -109,18 +113,3 @@ void delete_rows(std::string_view collection, const RowRange& range,
 }
 
 }  // namespace supervisorring::durable
-
-namespace supervisorring::detail {
-
-Result<bool> StoredForm::keep_for_row(std::string_view collection, const Term& key,
-                                      const Term& stored, const Term& encoded) {
-  if (of(stored, encoded)) return true;
-
-  Result<StoredForm> form = of_state(stored, encoded);
-  if (!form) return Error{form.error()};
-  durable::server_with_rows().keep_row_form(
-      durable::valid_name(row_format::name_of({atom(collection), key})), std::move(form).value());
-  return true;
-}
-
-}  // namespace supervisorring::detail

@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "supervisorring/gen_server.h"
+#include "supervisorring/stored_form.h"
+#include "worker/rows/row_format.h"
 
 namespace supervisorring {
 namespace {
@@ -27,18 +29,24 @@ std::size_t size_of_row(BytesView name, const Term& bytes) {
   return std::max(kLeastSizeOfRow, name.size() + (bytes.is_nil() ? 0 : bytes.bytes().size()));
 }
 
-void StagedRows::stage(Bytes name, Term bytes, Counts counts) {
+void StagedRows::stage(Bytes name, Term bytes, Counts counts, durable::RowType::Reencode reencode) {
   if (!bytes.is_nil() && bytes.bytes().size() > kMaxBytesOfRow)
     refuse_rows("the row has " + std::to_string(bytes.bytes().size()) +
                 " bytes, and the limit is 1 MiB");
 
   const auto earlier = changes_.find(name);
   const std::size_t dropped = earlier == changes_.end() ? 0 : size_of_row(name, earlier->second);
-  const std::size_t staged = bytes_ - dropped + size_of_row(name, bytes);
+  const std::size_t staged = bytes_ - std::min(bytes_, dropped) + size_of_row(name, bytes);
   if (counts == Counts::no) exempt_bytes_ += staged - std::min(staged, bytes_);
   if (staged > kMaxStagedBytes + exempt_bytes_)
     refuse_rows("the callback changes more than 8 MiB of rows");
 
+  if (reencode != nullptr && (earlier == changes_.end() || typed_.contains(name))) {
+    typed_[name] = reencode;
+    replaced_.erase(name);
+  } else {
+    typed_.erase(name);
+  }
   bytes_ = staged;
   changes_.insert_or_assign(std::move(name), std::move(bytes));
 }
@@ -66,7 +74,28 @@ void StagedRows::take_replaced(const RowsQuery& asked, const Term& rows) {
   for (const Term& row : rows.elements()) {
     const BytesView name = row[0].bytes();
     replaced_[Bytes(name)] = size_of_row(name, row[1]);
+    try {
+      keep_later_fields(Bytes(name), row[1].bytes());
+    } catch (const GenServer::Exit& refusal) { refuse(refusal.reason[1]); }
   }
+}
+
+// A row that the type cannot load, or that is of an earlier version, is simply replaced.
+void StagedRows::keep_later_fields(const Bytes& name, BytesView replaced) {
+  const auto type = typed_.find(name);
+  if (type == typed_.end()) return;
+  const auto old = row_format::decode(replaced);
+  const Result<Term> known = old ? type->second(old->value, true) : Error{old.error()};
+  if (!known) return;
+  const auto form = detail::StoredForm::with_later_fields(old->value, *known);
+  if (!form || !form->has_later_fields()) return;
+
+  const row_format::RowValue put = row_format::decode(changes_.at(name).bytes()).value();
+  if (put.version != old->version) return;
+  const Term merged = binary(row_format::encode({put.version, form->restore(put.value)}));
+  if (merged.bytes().size() > kMaxBytesOfRow)
+    refuse_rows("with the fields of a later release, the row has more than 1 MiB");
+  changes_.at(name) = merged;
 }
 
 std::size_t StagedRows::total_after(std::size_t before) const {

@@ -11,6 +11,7 @@
 #include <map>
 #include <optional>
 
+#include "supervisorring/durable_terms.h"
 #include "worker/rows/row_query.h"
 
 namespace supervisorring {
@@ -25,8 +26,10 @@ class StagedRows {
  public:
   // An activation may move a whole state into rows, so the limit of a handler does not count there.
   enum class Counts : bool { no, yes };
-  // `bytes` is a binary, or [] to delete the row.
-  void stage(Bytes name, Term bytes, Counts = Counts::yes);
+  // `bytes` is a binary, or [] to delete the row. With `reencode`, the value gets the later fields
+  // of the stored row that it replaces, unless the handler has deleted that.
+  void stage(Bytes name, Term bytes, Counts = Counts::yes,
+             durable::RowType::Reencode reencode = nullptr);
   // Deletes the result of a RowRead, however large it is.
   void delete_read(const Term& rows);
   const RowChanges& changes() const { return changes_; }
@@ -40,9 +43,12 @@ class StagedRows {
   std::size_t total_after(std::size_t before) const;
 
  private:
+  void keep_later_fields(const Bytes& name, BytesView replaced);
+
   RowChanges changes_;
-  std::size_t bytes_ = 0, exempt_bytes_ = 0;  // of `changes_`
-  std::map<Bytes, std::size_t> replaced_;     // the sizes by name, with 0 for a new row
+  std::map<Bytes, durable::RowType::Reencode> typed_;  // of some `changes_`
+  std::size_t bytes_ = 0, exempt_bytes_ = 0;           // of `changes_`
+  std::map<Bytes, std::size_t> replaced_;              // the sizes by name, with 0 for a new row
   std::optional<Term> refusal_;
 };
 

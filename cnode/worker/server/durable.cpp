@@ -58,6 +58,11 @@ RowNotes notes_of(const Retry& retry) {
 
 }  // namespace
 
+std::chrono::sys_time<std::chrono::milliseconds> now() {
+  return std::chrono::floor<std::chrono::milliseconds>(
+      std::chrono::sys_time<std::chrono::microseconds>(timer_time(ChildStrand::running())));
+}
+
 Term meta() { return request_meta::to_map(ChildStrand::running().meta()); }
 
 void put_meta(const Term& map) {
@@ -93,7 +98,7 @@ void tell(const Retry& retry, const Term& supervisor, const Term& id, const Term
     throw std::invalid_argument("tell: the id " + place.error());
   if (const auto cause = too_deep_to_share(measure(tuple(supervisor, id))))
     throw std::invalid_argument("tell: the id is refused, since " + *cause);
-  post(MessageTable::tell(tuple(supervisor, id), message, wall_time(ChildStrand::running()),
+  post(MessageTable::tell(tuple(supervisor, id), message, WallMs{now().time_since_epoch().count()},
                           notes_of(retry)));
 }
 
@@ -109,7 +114,7 @@ void schedule(const Retry& retry, const Term& name, const When& when, const Term
     throw std::invalid_argument("schedule: the name of a timer can have 1,024 bytes");
   const milliseconds period = when.every ? in_range(*when.every, 1, "every") : milliseconds(0);
   // Rounding up keeps a timer from firing early. The time 0 would mean "never" to the store.
-  const auto now = std::chrono::ceil<milliseconds>(exact_wall_time(ChildStrand::running()));
+  const auto now = std::chrono::ceil<milliseconds>(timer_time(ChildStrand::running()));
   const milliseconds first =
       when.at ? in_range(detail::saturated_ms(when.at->time_since_epoch()), 0, "at")
               : now + in_range(when.after.value_or(period), 0, "after");

@@ -159,20 +159,29 @@ std::optional<MessageTable::Served> MessageTable::check(const table::Next& guard
 
 TableListing MessageTable::due_queues(const TableQuery& query, WallMs now) const {
   const std::unordered_set<Term> skipped(query.busy.begin(), query.busy.end());
-  std::vector<DueQueue> listed;
-  for (const auto& [due, head] : heads_) {
-    const Term& name = rows_.at(head).row.queue.term();
-    if (skipped.contains(name)) continue;
-    if (due > now || listed.size() == kListedQueues) return {std::move(listed), due};
+  TableListing listing;
+  Heads chosen;
+  for (const Heads* const heads : {&timer_heads_, &other_heads_}) {
+    const std::size_t most = chosen.size() + kListedQueues;
+    for (const auto& [due, head] : *heads) {
+      if (skipped.contains(rows_.at(head).row.queue.term())) continue;
+      if (due > now || chosen.size() == most) {
+        listing.next_due = std::min(listing.next_due.value_or(due), due);
+        break;
+      }
+      chosen.emplace(due, head);
+    }
+  }
 
-    const auto& numbers = queues_.at(name).numbers;
-    DueQueue& queue = listed.emplace_back(DueQueue{{}, numbers.size()});
+  for (const auto& [due, head] : chosen) {
+    const auto& numbers = queues_.at(rows_.at(head).row.queue.term()).numbers;
+    DueQueue& queue = listing.queues.emplace_back(DueQueue{{}, numbers.size()});
     for (const std::int64_t number : numbers) {
       if (queue.rows.size() == kListedRows) break;
       queue.rows.push_back(rows_.at(number).row);
     }
   }
-  return {std::move(listed), std::nullopt};
+  return listing;
 }
 
 // ---- changes ---------------------------------------------------------------------------------
@@ -269,12 +278,13 @@ std::optional<MessageTable::Entry> MessageTable::replace(std::int64_t number,
   const auto in_queue = [this](const RowQueue& of_row, const auto& change) {
     const RowKind kind = of_row.kind();
     const Term& queue = of_row.term();
+    Heads& heads = kind == RowKind::timer ? timer_heads_ : other_heads_;
     if (const MessageRow* const head = head_of(queue))
-      heads_.erase({turn_of(kind, head->due), head->number});
+      heads.erase({turn_of(kind, head->due), head->number});
     change(queues_[queue]);
     if (queues_[queue].numbers.empty()) queues_.erase(queue);
     if (const MessageRow* const head = head_of(queue))
-      heads_.emplace(turn_of(kind, head->due), head->number);
+      heads.emplace(turn_of(kind, head->due), head->number);
   };
   std::optional<Entry> old;
   if (const auto found = rows_.find(number); found != rows_.end()) {

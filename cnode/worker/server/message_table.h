@@ -78,6 +78,7 @@ class MessageTable {
     std::set<std::int64_t> numbers;
     std::size_t bytes = 0;
   };
+  using Heads = std::set<std::pair<WallMs, std::int64_t>>;    // with their numbers
   using Undo = std::map<std::int64_t, std::optional<Entry>>;  // by number
 
   // These return nullopt if the change is to be made.
@@ -113,7 +114,8 @@ class MessageTable {
   std::int64_t next_ = 1;               // the next number, and the next counter
   std::map<std::int64_t, Entry> rows_;  // by number
   std::unordered_map<Term, Queue> queues_;
-  std::set<std::pair<WallMs, std::int64_t>> heads_;  // the first row of each queue
+  // The first row of each queue. Timers are apart, so that a listing finds the others behind them.
+  Heads timer_heads_, other_heads_;
   std::map<RowKind, std::size_t> bytes_;
   Term longest_outbox_;  // This queue was the longest when it last grew.
   Undo undo_;

@@ -165,7 +165,9 @@ std::pair<Bytes, store::SideRowEdits> RequestTable::take_write(WallMs now, std::
       put.push_back(ReplyRow{key, entry, next_row_}.encode());
       add_row(key, {entry, next_row_, put.back().bytes.size()});
     }
-    bytes = saved().encode();
+    SavedRequests marks = saved();
+    if (marks.encode().size() > room) marks.defaults = {};
+    bytes = marks.encode();
   }
   return {std::move(bytes), store::SideRowEdits{std::exchange(erased_, {}), std::move(put)}};
 }
@@ -197,7 +199,7 @@ bool RequestTable::drop_largest(store::SideRowEdits& edits) {
 }
 
 SavedRequests RequestTable::saved() const {
-  return {horizon_, {inline_.begin(), inline_.end()}, is_deleted_, own_row_bytes_};
+  return {horizon_, {inline_.begin(), inline_.end()}, is_deleted_, own_row_bytes_, defaults_};
 }
 
 std::vector<store::SideRow> RequestTable::side_rows() const {

@@ -55,6 +55,8 @@ class RequestTable {
   // Another one has the size of the application's rows, unless that is 0.
   std::size_t own_row_bytes() const { return own_row_bytes_; }
   void set_own_row_bytes(std::size_t bytes) { own_row_bytes_ = static_cast<std::uint32_t>(bytes); }
+  // A third one has these, while the state leaves room for them.
+  void set_defaults(Term structs) { defaults_ = std::move(structs); }
 
   // Returns the encoded horizon and inline entries, and the edits that have to commit with them.
   // `room` is what the state leaves of the record.
@@ -85,6 +87,7 @@ class RequestTable {
 
   bool is_deleted_ = false;
   std::uint32_t own_row_bytes_ = 0;
+  Term defaults_;
   WallMs horizon_{};
   Duration doubt_{};
   std::unordered_map<Term, Entry> inline_;

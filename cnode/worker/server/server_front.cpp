@@ -87,6 +87,12 @@ bool ServerFront::answer_at_once(ProcessContext& context, const Term& from, cons
   } else if (request.is_atom("$owes_replies")) {
     ledger_.sweep(wall_now(context));
     context.reply(from, Term::boolean(ledger_.has_deferred()));
+  } else if (request.is_atom("$at_rest")) {
+    // Only a sandbox asks, so looking again costs less than a hook in each step.
+    if (is_at_rest()) context.reply(from, atom("ok"));
+    else
+      context.send_after(std::chrono::milliseconds(1), context.self(),
+                         tuple(atom("$gen_call"), from, request));
   } else if (request.is_atom("$await_replies")) {
     waiting_handoff_ = from;
     release_handoff(context);
@@ -94,6 +100,11 @@ bool ServerFront::answer_at_once(ProcessContext& context, const Term& from, cons
     return false;
   }
   return true;
+}
+
+bool ServerFront::is_at_rest() const {
+  return is_active_ && ledger_.is_settled() && !running_since_ && open_reads_ == 0 &&
+         !child_.is_emitting() && child_.strand_->mailbox().is_quiet();
 }
 
 bool ServerFront::take(ProcessContext& context, const Term& message) {
@@ -344,20 +355,24 @@ void ServerFront::settled(ProcessContext& context) {
 // ---- rows ------------------------------------------------------------------------------------
 
 void ServerFront::read_rows(ProcessContext& context, const child_action::ReadRows& asked) {
+  ++open_reads_;
   ledger_.show_unsaved(*asked.read);
   continue_read(context, asked);
 }
 
 void ServerFront::continue_read(ProcessContext& context, const child_action::ReadRows& asked) {
   const std::optional<RowsQuery> query = asked.read->next_query();
-  if (!query)
+  if (!query) {
+    --open_reads_;
     return child_.strand_->push(child_event::Succeeded{asked.request, asked.read->result()});
+  }
 
   const auto answered = [this, asked, query](ProcessContext& own, const StoreResult& result) {
     if (result) {
       asked.read->take(*query, result.value());
       continue_read(own, asked);
     } else if (result.is(StoreError::permanent)) {
+      --open_reads_;
       child_.strand_->push(child_event::Failed{asked.request, result.detail()});
     } else {
       // As after a failed write, the callers repeat their requests at the successor.
@@ -390,7 +405,8 @@ std::optional<Duration> ServerFront::idle_for(ProcessContext& context) {
   ledger_.sweep(wall_now(context));
   const Instant now = context.time().now;
   const bool is_busy = now < used_at_ || !ledger_.is_settled() || ledger_.open_calls() > 0 ||
-                       !child_.rare().stream_monitors.empty() || child_.strand_->is_busy();
+                       !child_.rare().stream_monitors.empty() || child_.is_emitting() ||
+                       child_.strand_->is_busy();
   return is_busy ? std::nullopt : std::optional(now - used_at_);
 }
 

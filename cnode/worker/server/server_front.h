@@ -86,6 +86,7 @@ class ServerFront {
   // Returns the time for the ledger, and tells it how far that is in doubt.
   WallMs wall_now(ProcessContext&);
   bool answer_at_once(ProcessContext&, const Term& from, const Term& request);
+  bool is_at_rest() const;
   void admit(ProcessContext&, const Term& message);
   void apply(ProcessContext&, const ServerEvent&);
   void callback_returned(ProcessContext&);
@@ -124,6 +125,7 @@ class ServerFront {
   Term last_call_;
   Instant turns_back_until_{};
   std::int64_t open_casts_ = 0;  // They are queued or running.
+  std::int64_t open_reads_ = 0;  // of rows
   std::optional<Load> load_;
   std::int64_t served_ = 0;  // requests since the last report of a crash
   // It is set only for a handler that is suspended, or that StuckCallbacks has noticed.

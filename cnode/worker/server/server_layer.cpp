@@ -12,6 +12,7 @@
 #include "supervisorring/stored_form.h"
 #include "supervisorring/term_cursors.h"
 #include "worker/child/child_strand.h"
+#include "worker/child/later_fields.h"
 #include "worker/rows/row_format.h"
 #include "worker/server/server_hints.h"
 #include "worker/server/takeover.h"
@@ -119,6 +120,11 @@ std::chrono::microseconds exact_wall_time(const ChildStrand& strand) {
   return home.ring_time ? home.ring_time->at(time) : time.wall;
 }
 
+std::chrono::microseconds timer_time(const ChildStrand& strand) {
+  const std::chrono::milliseconds of_test(strand.home().test_clock_ms.load());
+  return of_test.count() != 0 ? of_test : exact_wall_time(strand);
+}
+
 WallMs wall_time(const ChildStrand& strand) {
   return WallMs{exact_wall_time(strand) / std::chrono::milliseconds(1)};
 }
@@ -172,9 +178,38 @@ void ServerLayer::load(GenServer& worker, const ServerRecord& record) {
   take_rows(record.term());
   takes_over_ = takes_over_ || record.is_takeover();
   worker.load_state(has_version ? with_version(state, version) : state);
-  if (record.is_takeover() && !takeover::is_empty_state(state) &&
-      saves_nothing(worker, initial.has_value()))
+  if (!takeover::is_empty_state(state) && saves_nothing(worker, initial.has_value()))
     refuse_state(kSavesNothing);
+}
+
+void ServerLayer::replace_state(GenServer& worker, const Term& state) {
+  const std::optional<Term> before = worker.save_state();
+  const auto* const actor = dynamic_cast<ActorBase*>(&worker);
+  // An Actor without a state gives back the empty one that it has loaded.
+  if (!before ||
+      (actor != nullptr && takeover::is_empty_state(*before) && !actor->reencoded(state)))
+    refuse_state(kSavesNothing);
+  const Term* const version = version_in(*before);
+  const bool lacks_version = version != nullptr && state.is_map() && version_in(state) == nullptr;
+  worker.load_state(lacks_version ? with_version(state, *version) : state);
+}
+
+Result<Term> ServerLayer::check_import(GenServer& worker, const Term& state) {
+  // Any other class may rely on its init().
+  const auto* const actor = dynamic_cast<ActorBase*>(&worker);
+  if (actor == nullptr || !actor->reencoded(state)) {
+    if (actor != nullptr && !takeover::is_empty_state(state) && !worker.save_state())
+      return Error{std::string(kSavesNothing)};
+    return comparable(state);
+  }
+
+  const Term own = version_and_state(worker.save_state().value()).version;
+  if (version_in(state) != nullptr && *version_in(state) != own)
+    return Error{"__version__: expected " + to_text(own)};
+  const Result<Term> encoded = *actor->reencoded(state);
+  const auto form = encoded ? detail::StoredForm::of(state, *encoded) : Error{encoded.error()};
+  if (!form) return Error{form.error()};
+  return tuple(own, version_and_state(state).state);
 }
 
 ServerLayer::Used ServerLayer::check_example(GenServer& worker, const ServerRecord& example) {
@@ -193,6 +228,12 @@ ServerLayer::Used ServerLayer::check_example(GenServer& worker, const ServerReco
     if (!key.is_atom("__struct__") && initial->find(key) == nullptr)
       refuse_state(key.as_text().value_or(to_text(key)) +
                    ": it would be dropped, since the C++ type lacks it");
+
+  // A value that the type cannot hold is a fault of that one state.
+  const auto* const actor = dynamic_cast<ActorBase*>(&worker);
+  const auto encoded = actor != nullptr ? actor->reencoded(state) : std::nullopt;
+  if (!encoded || !*encoded) return Used::no;
+  if (const auto field = detail::StoredForm::dropped_field(state, **encoded)) refuse_state(*field);
   return Used::no;
 }
 
@@ -210,8 +251,19 @@ void ServerLayer::take_rows(const Term& record) {
     strand_.act(child_action::ServerReport{{loaded}});
   } catch (const BadTerm&) { refuse_format(); }
 
+  // The ledger has dropped its list with the old requests.
+  add_defaults(later_fields::merged_defaults(parsed.defaults(), std::exchange(defaults_, {})));
   own_row_bytes_ = parsed.own_row_bytes();
   stored_ = parsed.is_deleted() ? Stored::deletion : Stored::state;
+}
+
+void ServerLayer::add_defaults(const Term& structs) {
+  if (structs.is_nil()) return;
+  const Term merged = later_fields::merged_defaults(defaults_, structs);
+  if (merged == defaults_) return;
+  // Most servers share the list of their class.
+  defaults_ = merged == structs ? structs : merged;
+  report_.emplace_back(server_report::DefaultsChanged{defaults_});
 }
 
 Term ServerLayer::comparable(const Term& term) {
@@ -234,6 +286,7 @@ void ServerLayer::run_activate(GenServer& worker, const InitialRows& initial_row
   const Term loaded = current_state(worker);
   state_ = loaded;
   phase_ = Phase::activating;
+  if (const ActorBase* const actor = strand_.actor()) add_defaults(actor->nested_defaults());
   if (stored_ != Stored::state || job_.deletes)
     for (const auto& [name, value] : initial_rows) stage_row(name, value);
 
@@ -380,11 +433,14 @@ Term ServerLayer::version() const {
   return version != nullptr ? *version : integer(1);
 }
 
-void ServerLayer::stage_row(Bytes name, const std::optional<Term>& value) {
+void ServerLayer::stage_row(Bytes name, const std::optional<Term>& value,
+                            const durable::RowType& type) {
+  add_defaults(type.nested_defaults);
   Term bytes = value ? binary(row_format::encode({version(), *value})) : Term();
   auto staged = staged_rows_ ? staged_rows_ : std::make_shared<StagedRows>();
   // It may throw, and then nothing is staged.
-  staged->stage(std::move(name), std::move(bytes), StagedRows::Counts{phase_ == Phase::active});
+  staged->stage(std::move(name), std::move(bytes), StagedRows::Counts{phase_ == Phase::active},
+                type.reencode);
   staged_rows_ = std::move(staged);
 }
 
@@ -420,6 +476,14 @@ bool ServerLayer::begin_call(const Term& from, const ServerCall& call, WallMs de
 
 void ServerLayer::answer_unhandled(const Term& value) {
   report_.emplace_back(server_report::Answered{job_.from, ok_answer(value)});
+  job_.has_no_handler = true;
+}
+
+void ServerLayer::refuse_delivery(const Term& reason) {
+  messages_->roll_back();
+  count_crash(reason);
+  report_.emplace_back(server_report::FailIfOpen{job_.from, reason});
+  job_.replies.clear();
   job_.has_no_handler = true;
 }
 

@@ -29,6 +29,8 @@ namespace supervisorring {
 // Both return the ring's time.
 std::chrono::microseconds exact_wall_time(const ChildStrand&);
 WallMs wall_time(const ChildStrand&);
+// Returns the same, or the clock of a sandbox. Deadlines never go by that.
+std::chrono::microseconds timer_time(const ChildStrand&);
 
 bool is_abnormal_stop(const Term& reason);
 
@@ -69,6 +71,13 @@ class ServerLayer {
   static Used check_example(GenServer&, const ServerRecord&);
   // The worker has got the state of a module (takeover.h).
   bool takes_over() const { return takes_over_; }
+  // Returns the structs with their defaults that the record has (worker/child/later_fields.h).
+  const Term& defaults() const { return defaults_; }
+  // Gives the object a state that an operator has made. Throws what the object throws.
+  static void replace_state(GenServer&, const Term& state);
+  // Returns {Version, State} for a state that is to be imported, unless the class would lose a part
+  // of it. The object has not been started.
+  static Result<Term> check_import(GenServer&, const Term& state);
   bool has_stepped() const { return has_stepped_; }
   static Term state_in(const Term& record);
   // Returns {Version, State} for a record, or for a result of save_state().
@@ -93,6 +102,9 @@ class ServerLayer {
   std::optional<DueMessage> serve_dispatcher(const Term& request);
   // The handler runs for a saved timer or message.
   bool is_delivery() const { return job_.is_delivery; }
+  // No handler has run for it, so it fails as after a crash, and the object stays.
+  void refuse_delivery(const Term& reason);
+  void fail_deferred(const Term& why) { report_.emplace_back(server_report::FailDeferred{why}); }
   void reply(const Term& from, Term value) { job_.replies.emplace_back(from, std::move(value)); }
   // No handler has run for the call, so the ledger does not remember this reply.
   void answer_unhandled(const Term& value);
@@ -143,7 +155,7 @@ class ServerLayer {
   void note_row_read() { has_read_rows_ = true; }
   bool has_used_rows() const { return has_read_rows_ || staged_rows_; }
   // Without a value, the row is deleted. REQUIRES: as for version()
-  void stage_row(Bytes name, const std::optional<Term>& value);
+  void stage_row(Bytes name, const std::optional<Term>& value, const durable::RowType& = {});
   void stage_deletions(const Term& rows);
   const std::shared_ptr<StagedRows>& staged_rows() const { return staged_rows_; }
   // A successor would take the state of init() for saved, and drop the rows that belong to it.
@@ -194,6 +206,7 @@ class ServerLayer {
   void report_activation(const Term& loaded);
   void report_own_rows(std::size_t total_bytes);
   void report_replies();
+  void add_defaults(const Term& structs);
   MessageTable& messages(std::span<const store::SideRow> = {});
   void report_edits();
   void hold_posts();
@@ -205,6 +218,7 @@ class ServerLayer {
   Term unclaimed_ = atom("nil");  // the stored state, for as long as save_state() gives none
   Job job_;
   Term message_;
+  Term defaults_;
   std::list<AfterSave> effects_;  // Their steps have been reported.
   std::vector<ServerEvent> report_;
   std::optional<Term> stop_reason_;

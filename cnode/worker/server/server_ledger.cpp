@@ -184,6 +184,7 @@ void ServerLedger::apply(const ServerEvent& event) {
       [this](const report::RowsEdited& e) { edit(e.edits, e.has_rows); },
       [this](const report::RowsErased& e) { erase_later(e.edits, e.has_rows); },
       [this](const report::OwnRowsChanged& e) { change_own_rows(*e.changes, e.total_bytes); },
+      [this](const report::DefaultsChanged& e) { requests_.set_defaults(e.structs); },
       [this](const report::InnerCallsMade& e) { note_inner_calls(e.from, e.kept_until); },
       [this](const report::InnerReply& e) { inner_.add(e.receipt); },
       [this](const report::EffectsAdded& e) { add_effects(e.count); },

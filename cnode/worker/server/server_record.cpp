@@ -1,5 +1,6 @@
 #include "worker/server/server_record.h"
 
+#include <algorithm>
 #include <memory>
 
 #include "cluster/member/deletion_mark.h"
@@ -14,7 +15,8 @@ struct RecordField {
   static constexpr std::size_t kFormat = 1, kVersion = 2, kState = 3, kHorizon = 4, kEntries = 5,
                                kSideRows = 6;
 };
-constexpr const char *kRecordTag = "$server", *kRowsMark = "$rows", *kTakeoverMark = "$takeover";
+constexpr const char *kRecordTag = "$server", *kRowsMark = "$rows", *kTakeoverMark = "$takeover",
+                     *kDefaultsMark = "$defaults";
 
 Term format_term(ServerRecord::Format format) { return integer(static_cast<int>(format)); }
 
@@ -27,6 +29,7 @@ Term entries_term(const SavedRequests& requests) {
   if (requests.is_deleted) pairs.emplace_back(atom(kDeletedMark), mark(Term()));
   if (requests.own_row_bytes > 0)
     pairs.emplace_back(atom(kRowsMark), mark(Term::unsigned_integer(requests.own_row_bytes)));
+  if (!requests.defaults.is_nil()) pairs.emplace_back(atom(kDefaultsMark), mark(requests.defaults));
   return Term::map(std::move(pairs));
 }
 
@@ -126,12 +129,21 @@ std::size_t ServerRecord::own_row_bytes() const {
   } catch (const BadTerm&) { return 0; }
 }
 
+Term ServerRecord::defaults() const {
+  const Term* const found = mark(kDefaultsMark);
+  if (found == nullptr || !found->is_tuple(2) || !(*found)[1].is_tagged("ok", 2)) return {};
+  const Term& structs = (*found)[1][1];
+  const bool is_valid =
+      structs.is_proper_list() && std::ranges::all_of(structs.elements(), &Term::is_map);
+  return is_valid ? structs : Term();
+}
+
 SavedRequests ServerRecord::requests() const {
   SavedRequests requests{WallMs{term_[RecordField::kHorizon].to_int64()}};
   for (const auto& [key, entry] : term_[RecordField::kEntries].pairs()) {
     if (key.is_atom(kDeletedMark)) requests.is_deleted = true;
     else if (key.is_atom(kRowsMark)) requests.own_row_bytes = size_in_mark(entry);
-    else if (!key.is_atom(kTakeoverMark))
+    else if (!key.is_atom(kTakeoverMark) && !key.is_atom(kDefaultsMark))
       requests.entries.emplace_back(key, RequestEntry::from(entry));
   }
   return requests;

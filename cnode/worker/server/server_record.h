@@ -33,12 +33,13 @@ struct Snapshot {
   std::size_t size() const { return 1 + bytes.bytes().size(); }
 };
 
-// The fields that follow the state. The two marks are stored as entries.
+// The fields that follow the state. The three marks are stored as entries.
 struct SavedRequests {
   WallMs horizon{};
   std::vector<std::pair<Term, RequestEntry>> entries = {};  // with their keys
   bool is_deleted = false;                                  // The server has deleted itself.
   std::size_t own_row_bytes = 0;                            // of the application's rows
+  Term defaults = {};                                       // See worker/child/later_fields.h.
 
   Bytes encode() const;
 };
@@ -71,9 +72,10 @@ class ServerRecord {
 
   const Term& version() const;
   const Term& state() const;
-  // These two take a malformed mark for none.
+  // These three take a malformed mark for none.
   bool is_deleted() const;
   std::size_t own_row_bytes() const;
+  Term defaults() const;
   // These two throw BadTerm.
   SavedRequests requests() const;
   std::vector<store::SideRow> side_rows() const;

@@ -71,6 +71,10 @@ struct OwnRowsChanged {
   std::shared_ptr<const RowChanges> changes;
   std::size_t total_bytes;
 };
+// The next record is to have this list (worker/child/later_fields.h).
+struct DefaultsChanged {
+  Term structs;
+};
 // A handler has crashed after calling other servers, so there is no Step that says so.
 struct InnerCallsMade {
   Term from;
@@ -104,10 +108,10 @@ struct StopAsked {
 // A crash ends the child at once, so this is the last chance to report its load.
 struct Ending {};
 
-using Any =
-    std::variant<Loaded, Activated, Step, Answered, DispatcherAnswered, FailIfOpen, FailDeferred,
-                 RowsEdited, RowsErased, OwnRowsChanged, InnerCallsMade, InnerReply, EffectsAdded,
-                 CastBegun, CastDone, HandlerSuspended, SlowRequest, Crashed, StopAsked, Ending>;
+using Any = std::variant<Loaded, Activated, Step, Answered, DispatcherAnswered, FailIfOpen,
+                         FailDeferred, RowsEdited, RowsErased, OwnRowsChanged, DefaultsChanged,
+                         InnerCallsMade, InnerReply, EffectsAdded, CastBegun, CastDone,
+                         HandlerSuspended, SlowRequest, Crashed, StopAsked, Ending>;
 
 }  // namespace server_report
 

@@ -143,12 +143,16 @@ void ServerRunner::finish_job() {
   if (strand_.has_suspended_handler()) return report_suspension();
   // The job is finished after the last answer.
   if (awaits_rows() || (layer_->ends_with_step() && reads_replaced_rows([] {}))) return;
-  row_forms_.reset();
   bool goes_on = true;
   const auto crash =
       try_callback("save_state", [&] { goes_on = layer_->finish(*strand_.object()); });
   if (crash) return recover(*crash);
   if (!goes_on) replace_object(tuple(atom("shutdown"), atom("deleted")));
+  if (needs_new_object_) {
+    const Term reason = tuple(atom("shutdown"), atom("state_replaced"));
+    layer_->fail_deferred(reason);
+    replace_object(reason);
+  }
   report();
 }
 
@@ -165,6 +169,47 @@ bool ServerRunner::is_idle() const {
   return !strand_.is_suspended() && !layer_->is_stopping() && !strand_.expects_messages();
 }
 
+// ---- sys:replace_state/2 ---------------------------------------------------------------------
+
+// Only the caller's node is sure to have the code of the function.
+void ServerRunner::replace_state(const Term& from, const Term& function) {
+  const auto refuse = [this, from](const Term& reason) {
+    const Term callback = tuple(strand_.worker().module, atom("replace_state"));
+    const Term failure = tuple(atom("callback_failed"), callback, tuple(atom("error"), reason));
+    strand_.act(child_action::Reply{from, tuple(atom("error"), failure)});
+  };
+  const auto applied = [this, from, refuse](const Answer& answer) {
+    if (!answer.ok)
+      return refuse(answer.value.is_tagged("exception", 3) ? answer.value[1] : answer.value);
+    const auto failure = try_callback("load_state", [&] { load_replacement(from, answer.value); });
+    if (!failure) return;
+    refuse(*failure);
+    // The object may have taken a part of that state.
+    throw GenServer::Exit{*failure};
+  };
+
+  if (strand_.object() == nullptr) return refuse(atom("noproc"));
+  const Term state = strand_.object()->save_state().value_or(atom("nil"));
+  const Term apply = tuple(atom("erlang"), atom("apply"), list({function, list({state})}));
+  strand_.act(child_action::Erpc{from[0].node(), apply, CallOptions{}.timeout,
+                                 strand_.await(as_row_read(applied))});
+}
+
+// What the object has built from its old state is outdated, so a new one follows the save.
+void ServerRunner::load_replacement(const Term& from, const Term& state) {
+  ServerLayer::replace_state(*strand_.object(), state);
+  const Term shown = strand_.object()->save_state().value_or(atom("nil"));
+  const RequestId request = strand_.new_request();
+  save_now(request);
+
+  row_reads_.push_back(request);
+  strand_.awaited().add_request(request, [this, request, from, shown](const Answer&) {
+    std::erase(row_reads_, request);
+    needs_new_object_ = true;
+    strand_.act(child_action::ShowState{from, shown, false});
+  });
+}
+
 // ---- for the object's code -------------------------------------------------------------------
 
 // Continuations of earlier handlers can run while this one is suspended.
@@ -172,6 +217,12 @@ void ServerRunner::note_handler(bool only_reads, bool is_coroutine) {
   if (!layer_) return;
   if (only_reads && (!is_coroutine || strand_.open_requests() == 0)) layer_->only_reads();
   else layer_->may_change();
+}
+
+void ServerRunner::refuse_delivery(const Term& reason) {
+  strand_.log(LogLevel::error, server_name(strand_.child()) +
+                                   " has no handler for a saved message: " + to_text(reason, 500));
+  layer_->refuse_delivery(reason);
 }
 
 bool ServerRunner::post(const TablePost& operation) {
@@ -202,22 +253,12 @@ void ServerRunner::run_effects(std::uint64_t count) {
 
 // ---- rows ------------------------------------------------------------------------------------
 
-void ServerRunner::keep_row_form(Bytes name, detail::StoredForm form) {
-  if (!row_forms_) row_forms_ = std::make_unique<std::map<Bytes, detail::StoredForm>>();
-  row_forms_->insert_or_assign(std::move(name), std::move(form));
-}
-
-void ServerRunner::change_row(Bytes name, std::optional<Term> value) {
-  if (row_forms_ && row_forms_->contains(name)) {
-    if (value) value = row_forms_->at(name).restore(*value);
-    else row_forms_->erase(name);
-  }
-
+void ServerRunner::change_row(Bytes name, std::optional<Term> value, const durable::RowType& type) {
   const ServerLayer::Phase phase = layer_ ? layer_->phase() : ServerLayer::Phase::in_init;
   // The upgraded state is not saved at once, and would not be saved together with these rows.
   if (phase == ServerLayer::Phase::loading)
     throw std::logic_error("rows cannot be changed while the state is loaded: use activate()");
-  if (phase != ServerLayer::Phase::in_init) return layer_->stage_row(std::move(name), value);
+  if (phase != ServerLayer::Phase::in_init) return layer_->stage_row(std::move(name), value, type);
 
   if (!initial_rows_) initial_rows_ = std::make_unique<InitialRows>();
   if (value) initial_rows_->insert_or_assign(std::move(name), *value);
@@ -306,6 +347,7 @@ void ServerRunner::recover(const Term& reason) {
 
 // Nothing that it has asked for may reach the next object.
 void ServerRunner::discard_object(const Term& reason) {
+  needs_new_object_ = false;
   layer_->close_posts();
   strand_.streams().cancel(reason);
   if (const auto failure = strand_.terminate_object(reason)) log_crash(*failure, atom("terminate"));

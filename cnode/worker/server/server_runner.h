@@ -6,13 +6,11 @@
 
 #include <functional>
 #include <list>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "supervisorring/stored_form.h"
 #include "worker/child/child_runner.h"
 #include "worker/child/native_process.h"
 #include "worker/server/server_layer.h"
@@ -62,17 +60,18 @@ class ServerRunner final : public ChildRunner {
   void log_end(const Term& reason, bool is_starting) override;
 
   void run_effects(std::uint64_t count);  // REQUIRES: layer()
+  // Answers sys:replace_state/2. No message is handled until the result is saved.
+  void replace_state(const Term& from, const Term& function);
 
   // ---- for the object's code ----
   void note_handler(bool only_reads, bool is_coroutine);
+  void refuse_delivery(const Term& reason);
   bool may_post() const { return layer_ ? layer_->may_post() : first_init_ != nullptr; }
   // Returns false if the backlog is full. REQUIRES of all four: may_post()
   bool post(const TablePost& operation);
   void after_save(std::function<void()> effect);
   // Without a value, the row is deleted.
-  void change_row(Bytes name, std::optional<Term> value);
-  // The row has fields that its C++ type lacks. They are put back if the handler changes it.
-  void keep_row_form(Bytes name, detail::StoredForm);
+  void change_row(Bytes name, std::optional<Term> value, const durable::RowType& = {});
   // Takes what read_rows() has just given.
   void delete_rows(const Term& rows) { layer_->stage_deletions(rows); }
   // `then` gets the result of a RowRead. If the store refuses it, the handler crashes instead.
@@ -89,6 +88,7 @@ class ServerRunner final : public ChildRunner {
   void ask_for_rows(RowRead, GenServer::Continuation then);
   bool reads_replaced_rows(std::function<void()> then);
   InitialRows take_initial_rows();
+  void load_replacement(const Term& from, const Term& state);
   void recover(const Term& reason);
   void replace_object(const Term& reason);
   void report();
@@ -100,8 +100,8 @@ class ServerRunner final : public ChildRunner {
   std::optional<ServerLayer> layer_;
   std::unique_ptr<FirstInit> first_init_ = std::make_unique<FirstInit>();  // until it has ended
   std::unique_ptr<InitialRows> initial_rows_;  // It is null unless init() has put any.
-  std::unique_ptr<std::map<Bytes, detail::StoredForm>> row_forms_;  // It is usually null.
-  std::vector<RequestId> row_reads_;                                // the open ones
+  std::vector<RequestId> row_reads_;           // the open ones
+  bool needs_new_object_ = false;              // An operator has replaced its state.
 };
 
 }  // namespace supervisorring

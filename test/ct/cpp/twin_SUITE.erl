@@ -101,7 +101,8 @@ a_const_handler_encodes_nothing(Config) ->
 a_class_without_a_state_wipes_nothing(Config) ->
     on_beam(Config, fun() ->
         import(stateless, 1, #{count => 7}),
-        ok = supervisorring:call(stateless, 1, anything, [{consistent, true}, {timeout, ?MS}]),
+        ?assertExit({{bad_state, <<"the C++ class saves no state">>}, _},
+                    supervisorring:call(stateless, 1, anything, ?MS)),
         ?assertEqual(#{count => 7}, stored(stateless, 1))
     end).
 

@@ -1,5 +1,5 @@
-%% Runs the cases for a ring against both kinds of sandbox, in Erlang and Elixir, on a node without
-%% a port program. Those that are left out need C++, a real store, eviction or an operator.
+%% Runs the cases for a ring against both kinds of sandbox, in Erlang, Elixir and C++, on a node
+%% without a port program. Those that are left out need a C node, a real store, eviction or an operator.
 -module(sandbox_conformance_SUITE).
 
 -compile([export_all, nowarn_export_all]).
@@ -28,6 +28,10 @@ of_messages() ->
      a_removed_server_still_tells, a_deleted_server_still_tells,
      a_sender_that_cannot_start_is_not_removed, an_activation_posts_with_the_first_request,
      an_activation_leaves_a_timer_its_time, a_full_backlog_fails_the_sender, bad_input_is_named].
+
+init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
+
+end_per_suite(_Config) -> ok.
 
 init_per_group(Group, Config) -> scripted_kit:init_per_group(Group, Config).
 

@@ -22,6 +22,8 @@ init_per_group(embedded, Config) -> ring(#{}, [], Config);
 init_per_group(sandbox, Config) ->
     Beam = ring_cluster:start_beam("a", ["-pa" | legacy_project:elixir_ebins()]),
     load_elixir_server(Beam),
+    Workers = [proplists:get_value(workers, Config)],
+    in(Beam, fun() -> application:set_env(supervisorring, workers, Workers) end),
     in(Beam, fun sandbox_kit:count_crashes/0),
     [{member, Beam}, {sandbox, true} | Config];
 init_per_group(strict_sandbox, Config) -> [{strict, true} | init_per_group(sandbox, Config)];
@@ -53,7 +55,7 @@ evict(Pid) -> gen_server:cast(Pid, '$passivate').
 %% Runs the function on the member for all kinds at once, each with a new id.
 each(Config, Flavour, Fun) ->
     case proplists:get_bool(sandbox, Config) of
-        true -> each(Config, [erlang, elixir], Flavour, Fun);
+        true -> each(Config, [erlang, elixir, beside], Flavour, Fun);
         false -> each(Config, [Kind || {Kind, _, _} <- ?KINDS], Flavour, Fun)
     end.
 
@@ -70,7 +72,7 @@ each(Config, Kinds, Flavour, Fun) ->
     end)).
 
 sandboxed() ->
-    [{sup(Kind, Flavour), Module} || {Kind, Module, _} <- ?KINDS, Module =/= scripted_worker,
+    [{sup(Kind, Flavour), Module} || {Kind, Module, _} <- ?KINDS, Kind =/= c_node,
                                      {Flavour, _} <- ?FLAVOURS].
 
 sup(Kind, Flavour) -> list_to_atom(lists:concat([Kind, "_", Flavour])).

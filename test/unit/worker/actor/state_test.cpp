@@ -38,61 +38,6 @@ TEST(StoredForm, ALossNamesItsPath) {
             "[1].b: it would be dropped, since the C++ type lacks it");
 }
 
-// A release that had only added a field could not be rolled back.
-TEST(StoredForm, AFieldOfALaterReleaseLastsAsLongAsItsStruct) {
-  const auto form = detail::StoredForm::of_state(T("#{a => #{1 => {#{n => 1, x => 2}}}, y => 3}"),
-                                                 T("#{a => #{1 => {#{n => 1}}}}"));
-  ASSERT_TRUE(form);
-  const Term changed = T("#{a => #{1 => {#{n => 5}}}}");
-  EXPECT_EQ(form->restore(changed), T("#{a => #{1 => {#{n => 5, x => 2}}}, y => 3}"));
-  EXPECT_EQ(form->restore(T("#{a => #{}}")), T("#{a => #{}, y => 3}"));
-  EXPECT_EQ(form->restore(changed), T("#{a => #{1 => {#{n => 5}}}, y => 3}"));
-}
-
-TEST(StoredForm, AFieldOfALaterReleaseStaysWithItsElementOfAList) {
-  const auto form = detail::StoredForm::of_state(
-      T("[#{id => 1, n => 0, x => a}, #{id => 2, n => 0, x => b}, #{id => 3, n => 0, x => c}]"),
-      T("[#{id => 1, n => 0}, #{id => 2, n => 0}, #{id => 3, n => 0}]"));
-  ASSERT_TRUE(form);
-
-  EXPECT_EQ(form->restore(T("[#{id => 2, n => 0}, #{id => 3, n => 0}, #{id => 4, n => 0}]")),
-            T("[#{id => 2, n => 0, x => b}, #{id => 3, n => 0, x => c}, #{id => 4, n => 0}]"));
-  EXPECT_EQ(form->restore(T("[#{id => 4, n => 9}, #{id => 3, n => 8}, #{id => 2, n => 7}]")),
-            T("[#{id => 4, n => 9}, #{id => 3, n => 8, x => c}, #{id => 2, n => 7, x => b}]"));
-}
-
-TEST(StoredForm, EqualElementsKeepTheirLaterFieldsWhenOneIsEdited) {
-  const auto form =
-      detail::StoredForm::of_state(T("[#{n => 0, x => a}, #{n => 0, x => b}, #{n => 0, x => c}]"),
-                                   T("[#{n => 0}, #{n => 0}, #{n => 0}]"));
-  ASSERT_TRUE(form);
-  EXPECT_EQ(form->restore(T("[#{n => 0}, #{n => 5}, #{n => 0}]")),
-            T("[#{n => 0, x => a}, #{n => 5, x => b}, #{n => 0, x => c}]"));
-}
-
-TEST(StoredForm, AFieldOfALaterReleaseDoesNotPassToAnUnrelatedElement) {
-  const auto kept = [](const Term& current) {
-    const auto form = detail::StoredForm::of_state(
-        T("[#{id => 1, m => 1, n => 1, x => a}, #{id => 2, m => 2, n => 2, x => b}]"),
-        T("[#{id => 1, m => 1, n => 1}, #{id => 2, m => 2, n => 2}]"));
-    return form->restore(current);
-  };
-
-  const Term replaced = T("[#{id => 3, m => 3, n => 3}, #{id => 4, m => 4, n => 4}]");
-  EXPECT_EQ(kept(replaced), replaced);
-  const Term equal_by_chance = T("[#{id => 3, m => 3, n => 2}]");
-  EXPECT_EQ(kept(equal_by_chance), equal_by_chance);
-  EXPECT_EQ(kept(T("[#{id => 2, m => 8, n => 9}, #{id => 1, m => 1, n => 1}]")),
-            T("[#{id => 2, m => 8, n => 9, x => b}, #{id => 1, m => 1, n => 1, x => a}]"));
-}
-
-TEST(StoredForm, AFieldOfALaterReleaseDoesNotPassToAnotherStruct) {
-  const auto form = detail::StoredForm::of_state(T("#{'__struct__' => open, x => 1}"),
-                                                 T("#{'__struct__' => open}"));
-  ASSERT_TRUE(form);
-  EXPECT_EQ(form->restore(T("#{'__struct__' => paid}")), T("#{'__struct__' => paid}"));
-}
-
 TEST(StoredForm, AnUnknownFieldIsRefusedIfItMayBeARenamedOne) {
   EXPECT_FALSE(detail::StoredForm::of_state(T("#{count => 7}"), T("#{value => 0}")));
 }

@@ -1,0 +1,90 @@
+#include "worker/child/outlet.h"
+
+#include "otp/term/answer.h"
+#include "otp/term/failure_summary.h"
+#include "worker/server/request_meta.h"
+
+namespace supervisorring {
+namespace {
+
+constexpr std::size_t kMaxInOutlet = 10'000, kPublishedAtOnce = 256;
+// A cast gives up by itself after 5 s.
+constexpr Duration kOutletTimeout = std::chrono::seconds(10);
+constexpr Duration kOutletWarnsEvery = std::chrono::seconds(10);
+
+}  // namespace
+
+bool Outlet::is_full() const { return waiting_.size() >= kMaxInOutlet; }
+
+void Outlet::add(ProcessContext& context, Item item) {
+  waiting_.push_back(std::move(item));
+  if (!std::exchange(is_busy_, true)) go_on(context);
+}
+
+void Outlet::go_on(ProcessContext& context) {
+  while (!waiting_.empty()) {
+    const Item item = std::move(waiting_.front());
+    waiting_.pop_front();
+    if (const auto* const to_child = std::get_if<child_action::CastChild>(&item))
+      return cast(context, *to_child);
+    const auto* const first = std::get_if<child_action::Publish>(&item);
+    if (first == nullptr) {
+      std::get<ProcessWork>(item)(context);
+      continue;
+    }
+
+    std::vector<Term> messages{first->message};
+    for (; !waiting_.empty() && messages.size() < kPublishedAtOnce; waiting_.pop_front()) {
+      const auto* const next = std::get_if<child_action::Publish>(&waiting_.front());
+      if (next == nullptr || next->topic != first->topic) break;
+      messages.push_back(next->message);
+    }
+    return publish(context, first->topic, Term::list(std::move(messages)), beams_(child_.id),
+                   atom("no_beam"));
+  }
+  is_busy_ = false;
+  emptied_(context);
+}
+
+void Outlet::cast(ProcessContext& context, const child_action::CastChild& cast) {
+  const Term options =
+      cast.meta.is_nil() ? Term() : list({tuple(atom("meta"), request_meta::to_map(cast.meta))});
+  context.erpc(context.node_name(), atom("supervisorring"), atom("cast"),
+               {cast.supervisor, cast.id, cast.request, options}, kOutletTimeout,
+               [this, cast](ProcessContext& own, const CallResult& result) {
+                 if (!result.ok)
+                   warn(own, "a cast to " + to_text(tuple(cast.supervisor, cast.id), 300),
+                        exit_reason(result.value));
+                 go_on(own);
+               });
+}
+
+// Not all BEAMs may run the scope or the PubSub. After any other failure, the messages may have
+// been published.
+void Outlet::publish(ProcessContext& context, const Term& topic, const Term& messages,
+                     std::vector<Term> beams, const Term& why_not) {
+  const auto give_up = [this, topic](ProcessContext& own, const Term& reason) {
+    warn(own, "a message to " + to_text(topic, 300), reason);
+    own.run_in(own.self(), [this](ProcessContext& later) { go_on(later); });
+  };
+  if (beams.empty()) return give_up(context, why_not);
+
+  const Term beam = beams.front();
+  beams.erase(beams.begin());
+  context.erpc(beam, atom("supervisorring_delegate"), atom("publish"), {topic, messages},
+               kOutletTimeout, [=, this](ProcessContext& own, const CallResult& result) {
+                 if (!result.ok) give_up(own, exit_reason(result.value));
+                 else if (result.value.is_atom("ok")) go_on(own);
+                 else publish(own, topic, messages, beams, result.value[1]);
+               });
+}
+
+void Outlet::warn(ProcessContext& context, const std::string& what, const Term& reason) {
+  if (context.time().now < next_warning_) return;
+  next_warning_ = context.time().now + kOutletWarnsEvery;
+  context.log(LogLevel::warning, "child " + to_text(child_.id, 200) + " of " +
+                                     to_text(child_.supervisor, 100) + " has lost " + what + ": " +
+                                     failure_summary(reason));
+}
+
+}  // namespace supervisorring

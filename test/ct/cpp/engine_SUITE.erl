@@ -1,0 +1,207 @@
+%% A C++ class does what a module can, beside a BEAM, on a C node and in a test.
+-module(engine_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2, node_name/1]).
+
+-define(MS, 30000).
+-define(HOSTS, [{beside, "a"}, {c_node, "x"}]).
+-define(TEST, 'Elixir.Supervisorring.Test').
+
+suite() -> [{timetrap, {seconds, 90}}].
+
+all() -> [{group, ring}, {group, no_ring}].
+
+groups() ->
+    [{ring, [casts_keep_their_order, trades_are_published_after_their_save,
+             an_operator_replaces_a_state, a_saved_message_may_lack_a_field,
+             a_refused_message_leaves_the_object, late_messages_are_a_backlog]},
+     {no_ring, [a_sandbox_delivers_in_both_directions, a_sandbox_has_the_clock,
+                a_fault_fails_only_its_test, a_unit_test_runs_a_class,
+                an_import_is_checked_by_its_class]}].
+
+init_per_suite(Config) ->
+    [{workers, cpp_workers:compile("test/ct/workers/engine_worker.cpp", [])} | Config].
+
+end_per_suite(_Config) -> ok.
+
+init_per_group(ring, Config) ->
+    [Beam] = dropin_kit:members(["a"], #{workers => [proplists:get_value(workers, Config)]}),
+    [server_kit:supervise(Beam, [{name, Sup}, {on_demand, book}, {members, [node_name(Host)]}])
+     || {Sup, Host} <- ?HOSTS],
+    server_kit:c_node("x", ["a"], [c_node], [], Config),
+    server_kit:await_owners(Beam, c_node, ["x"]),
+    in(Beam, fun() -> {ok, _} = pg:start(trades) end),
+    [{member, Beam} | Config];
+init_per_group(no_ring, Config) ->
+    Beam = ring_cluster:start_beam("b", []),
+    Workers = [proplists:get_value(workers, Config)],
+    in(Beam, fun() -> application:set_env(supervisorring, workers, Workers) end),
+    [{member, Beam} | Config].
+
+end_per_group(_Group, _Config) -> ok.
+
+%% On a ring
+
+casts_keep_their_order(Config) ->
+    on_each_host(Config, fun(Sup) ->
+        [?assertEqual(lists:seq(1, 300), call(Sup, casting, {fan_out, To, {from, Sup}, 300}))
+         || {To, _} <- ?HOSTS]
+    end).
+
+trades_are_published_after_their_save(Config) ->
+    on_each_host(Config, fun(Sup) ->
+        ok = pg:join(trades, Sup, self()),
+        Trade = fun(Count, Fails) -> call(Sup, trading, {trade, {pg, trades, Sup}, Count, Fails}) end,
+        ?assertExit({{cpp_exception, _}, _}, Trade(3, true)),
+        [ok = Trade(Count, false) || Count <- [1, 15000, 1]],
+        ?assertEqual(lists:seq(1, 15002),
+                     [receive {trade, N} -> N after ?MS -> error(lost) end
+                      || _ <- lists:seq(1, 15002)]),
+        ?assertExit({{cpp_exception, <<"publish: expected", _/binary>>}, _},
+                    call(Sup, trading, {trade, prices, 1, false}))
+    end).
+
+an_operator_replaces_a_state(Config) ->
+    on_each_host(Config, fun(Sup) ->
+        ok = call(Sup, repaired, {note, 1}),
+        Pid = supervisorring:whereis(Sup, repaired),
+        {Object, _} = call(Sup, repaired, index),
+        ?assertMatch(#{seen := [7]}, sys:replace_state(Pid, fun(Old) -> Old#{seen := [7]} end)),
+        ?assertNotMatch({Object, _}, call(Sup, repaired, index)),
+
+        ?assertError({callback_failed, _, {error, {bad_state, <<"seen[0]: ", _/binary>>}}},
+                     sys:replace_state(Pid, fun(Old) -> Old#{seen := [0.5]} end)),
+        ?assertError({callback_failed, _, {error, oops}},
+                     sys:replace_state(Pid, fun(_) -> error(oops) end)),
+        server_kit:kill(Sup, repaired),
+        ?assertEqual([7], call(Sup, repaired, seen))
+    end).
+
+a_saved_message_may_lack_a_field(Config) ->
+    on_each_host(Config, fun(Sup) ->
+        Submit = {submit, #{quantity => 3}},
+        ?assertMatch({error, {bad_request, _}}, call(Sup, older, Submit)),
+        ok = call(Sup, sender, {forward, Sup, older, Submit}),
+        eventually(fun() -> call(Sup, older, last) end, #{quantity => 3, desk => <<"none">>})
+    end).
+
+a_refused_message_leaves_the_object(Config) ->
+    on_each_host(Config, fun(Sup) ->
+        Index = call(Sup, refusing, index),
+        ok = call(Sup, misspelling, {forward, Sup, refusing, {submit, #{quantty => 3}}}),
+        eventually(fun() -> maps:get(failure, load(Sup, refusing), none) =/= none end, true),
+        ?assertNotEqual(nomatch, string:find(map_get(failure, load(Sup, refusing)),
+                                             "submit: argument 1: desk: the key is missing")),
+        ?assertEqual(Index, call(Sup, refusing, index))
+    end).
+
+late_messages_are_a_backlog(Config) ->
+    on_each_host(Config, fun(Sup) ->
+        [ok = call(Sup, {trader, N rem 20}, {forward, Sup, busy, work}) || N <- lists:seq(1, 400)],
+        eventually(fun() -> case load(Sup, busy) of
+                                #{state := backlog, late_ms := Ms} -> Ms >= 5000;
+                                #{} -> false
+                            end end, true)
+    end).
+
+%% Without a ring
+
+a_sandbox_delivers_in_both_directions(Config) ->
+    in_sandbox(Config, fun() ->
+        ok = call(books, 1, {forward, books, 2, {submit, #{quantity => 3}}}),
+        ok = call(books, 1, {cast_to, modules, 1, {tell, books, 3, {note, 5}}}),
+        ?assertEqual(nil, call(books, 2, last)),
+
+        supervisorring_sandbox:settle(),
+        ?assertEqual([5], call(books, 3, seen)),
+        ok = supervisorring:terminate_child(books, 2),
+        ?assertMatch({_, 1}, call(books, 2, index)),
+        ?assertEqual([1, 2], call(books, 1, {fan_out, books, 4, 2}))
+    end).
+
+a_sandbox_has_the_clock(Config) ->
+    in_sandbox(Config, fun() ->
+        Now = call(books, 1, now),
+        ok = call(books, 1, {remind, 3600000}),
+        supervisorring_sandbox:advance(3599999),
+        ?assertEqual(undefined, supervisorring:whereis(books, 1)),
+        ?assertEqual([], call(books, 1, seen)),
+        supervisorring_sandbox:advance(1),
+        ?assertEqual([Now + 3600000], call(books, 1, seen))
+    end).
+
+a_fault_fails_only_its_test(Config) ->
+    in_sandbox(Config, fun() ->
+        Index = call(books, 1, index),
+        Pid = supervisorring:whereis(books, 1),
+        [_] = server_kit:in_parallel(1, fun(_) ->
+            supervisorring_sandbox:start([{books, book}], [{strict, false}]),
+            ok = call(books, 1, {note, 1}),
+            ?assertExit({{cpp_fault, _}, _}, call(books, 1, fault)),
+            ok = call(books, 2, {forward, books, 1, fault}),
+            ?assertExit({{cpp_fault, _}, {delivering, fault, _}}, supervisorring_sandbox:settle()),
+            ?assertEqual([1], call(books, 1, seen))
+        end),
+        ?assertEqual({Index, Pid}, {call(books, 1, index), supervisorring:whereis(books, 1)})
+    end).
+
+a_unit_test_runs_a_class(Config) ->
+    in(proplists:get_value(member, Config), fun() ->
+        {ok, Book} = ?TEST:start_link([{server, book}, {restore, #{total => 4}}]),
+        gen_server:cast(Book, {submit, #{quantity => 3, desk => <<"north">>}}),
+        gen_server:cast(Book, {forward, books, 2, hello}),
+        gen_server:cast(Book, {remind, 500}),
+        ?assertMatch({ok, #{total := 7}}, ?TEST:saved(Book)),
+        ?assertMatch([{7, #{quantity := 3}}], ?TEST:rows(Book, orders)),
+        ?assertEqual([{books, 2, hello}], ?TEST:told(Book)),
+        ?assertEqual([{reminder, stamp, 500}], ?TEST:timers(Book)),
+        ?TEST:advance(Book, 500),
+        ?assertMatch([_], gen_server:call(Book, seen)),
+
+        ?assertMatch({error, {bad_state, <<"total: ", _/binary>>}},
+                     ?TEST:start_link([{server, book}, {restore, #{total => many}}]))
+    end).
+
+an_import_is_checked_by_its_class(Config) ->
+    File = filename:join(proplists:get_value(priv_dir, Config), "books.backup"),
+    in(proplists:get_value(member, Config), fun() ->
+        Write = fun(State) ->
+            supervisorring:write_backup([{1, State}], File, [{name, books}, {on_demand, book}])
+        end,
+        ?assertEqual(1, Write(#{total => 4})),
+        {ok, Bytes} = file:read_file(File),
+        Record = term_to_binary({'$server', 1, 2, #{total => 4}, 0, #{}}, [{minor_version, 2}]),
+        ?assertNotEqual(nomatch, binary:match(Bytes, Record)),
+        ?assertError({supervisorring, {bad_state, 1}, {reason, <<"last.fee: it would", _/binary>>}},
+                     Write(#{last => #{quantity => 1, desk => <<>>, fee => 2}}))
+    end).
+
+%% The servers of `modules'
+
+init(_Id) -> {ok, nil}.
+
+handle_cast({tell, Sup, Id, Message}, State) ->
+    supervisorring_server:tell(Sup, Id, Message),
+    {noreply, State}.
+
+%% Helpers
+
+on_each_host(Config, Check) ->
+    in(proplists:get_value(member, Config), fun() ->
+        server_kit:in_parallel(2, fun(N) -> Check(element(1, lists:nth(N, ?HOSTS))) end)
+    end).
+
+in_sandbox(Config, Test) ->
+    in(proplists:get_value(member, Config), fun() ->
+        supervisorring_sandbox:start([{books, book}, {modules, ?MODULE}]),
+        Test()
+    end).
+
+call(Sup, Id, Request) -> supervisorring:call(Sup, Id, Request, ?MS).
+
+load(Sup, Id) -> map_get(load, supervisorring:explain(Sup, Id)).
+
+eventually(Fun, Expected) -> eventually:eventually(Fun, Expected, ?MS).

@@ -51,6 +51,7 @@ class Mismatch {
   // These return nullopt, so that a decoder can return their result.
   std::nullopt_t expected(std::string_view what, const Term& got) {
     constexpr std::size_t kShown = 100;
+    if (is_quiet) return std::nullopt;
     return because("expected " + std::string(what) + ", got " + to_text(got, kShown));
   }
   std::nullopt_t because(std::string cause) {
@@ -58,7 +59,9 @@ class Mismatch {
     cause_ = std::move(cause);
     return std::nullopt;
   }
-  std::nullopt_t in_field(std::string_view name) { return in("." + std::string(name)); }
+  std::nullopt_t in_field(std::string_view name) {
+    return is_quiet ? std::nullopt : in("." + std::string(name));
+  }
   std::nullopt_t at_index(std::size_t index) { return in("[" + std::to_string(index) + "]"); }
   std::nullopt_t at_key(const Term& key) {
     constexpr std::size_t kShown = 40;
@@ -83,6 +86,8 @@ class Mismatch {
   bool allows_renamed_keys = true;
   // Only a stored value fills a struct's LaterFields.
   bool keeps_later_fields = false;
+  // Nobody is going to read the text. Most alternatives of a variant fail, and that is no error.
+  bool is_quiet = false;
 
  private:
   std::nullopt_t in(const std::string& step) {
@@ -555,6 +560,7 @@ struct Codec<std::variant<T...>> {
   // Tries the alternatives before `end`.
   static std::optional<Variant> exact_match(const Term& term, std::size_t end) {
     Mismatch strict;
+    strict.is_quiet = true;
     strict.exactness = Mismatch::Exactness::required;
     return first_match(term, strict, 0, end);
   }
@@ -562,15 +568,25 @@ struct Codec<std::variant<T...>> {
  private:
   static std::optional<Variant> first_match(const Term& term, Mismatch& mismatch,
                                             std::size_t begin = 0, std::size_t end = sizeof...(T)) {
+    const bool was_quiet = std::exchange(mismatch.is_quiet, true);
+    std::optional<Variant> found = try_each(term, mismatch, begin, end);
+    mismatch.is_quiet = was_quiet;
+    if (found || was_quiet) return found;
+    return try_each(term, mismatch, begin, end);
+  }
+
+  static std::optional<Variant> try_each(const Term& term, Mismatch& mismatch, std::size_t begin,
+                                         std::size_t end) {
     std::optional<Variant> found;
     std::string causes;
     boost::mp11::mp_for_each<boost::mp11::mp_iota_c<sizeof...(T)>>([&](auto index) {
       if (found || index < begin || index >= end) return;
       auto value = detail::decode_as<std::variant_alternative_t<index, Variant>>(term, mismatch);
       if (value) found.emplace(std::in_place_index<index>, *std::move(value));
-      else causes += (causes.empty() ? "" : "; ") + mismatch.text();
+      else if (!mismatch.is_quiet) causes += (causes.empty() ? "" : "; ") + mismatch.text();
     });
-    if (!found) return mismatch.because("no alternative matches (" + causes + ")");
+    if (!found && !mismatch.is_quiet)
+      return mismatch.because("no alternative matches (" + causes + ")");
     return found;
   }
 };

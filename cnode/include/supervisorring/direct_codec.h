@@ -102,6 +102,28 @@ concept DirectOptional = HasShape<T, Shape::optional> && DirectContainer<typenam
 template <class T>
 concept DirectOutcome = HasShape<T, Shape::outcome> && !std::is_void_v<typename Codec<T>::Success>;
 
+// Tells whether the keys show that no term of `Held` is exactly one of `Earlier`.
+template <class Earlier, class Held>
+constexpr bool is_told_from() {
+  if constexpr (!DirectStruct<Earlier>) {
+    return false;
+  } else {
+    if constexpr (Described<Earlier, AsStruct> && Described<Held, AsStruct>) {
+      if (kFormOf<Earlier>.module != kFormOf<Held>.module) return true;
+    }
+    return !std::ranges::includes(kSortedKeys<Earlier>, kSortedKeys<Held>, {}, &KeyOfField::key,
+                                  &KeyOfField::key);
+  }
+}
+
+// Such an alternative of a variant needs no tag in a state (saved_term.h).
+template <class Variant, std::size_t... Earlier>
+constexpr bool is_told_apart(std::index_sequence<Earlier...>) {
+  return (is_told_from<std::variant_alternative_t<Earlier, Variant>,
+                       std::variant_alternative_t<sizeof...(Earlier), Variant>>() &&
+          ...);
+}
+
 // Tells whether the direct path is worth its compile time.
 template <class T>
 constexpr bool may_be_large() {
@@ -343,9 +365,30 @@ class ValueWriter {
           return;
         }
       }
+      if constexpr (HasShape<T, Shape::variant>) {
+        if (write_alternative(value)) return;
+      }
       if constexpr (For == Purpose::state) out_.term(saved_term(value));
       else out_.term(encode_as<T>(value));
     }
+  }
+
+  // Returns false unless the variant holds a struct whose term is that of the variant.
+  template <class Variant>
+  bool write_alternative(const Variant& value) {
+    bool is_written = false;
+    boost::mp11::mp_for_each<boost::mp11::mp_iota_c<std::variant_size_v<Variant>>>([&](auto index) {
+      constexpr std::size_t kIndex = decltype(index)::value;
+      if constexpr (DirectStruct<std::variant_alternative_t<kIndex, Variant>>) {
+        if constexpr (For == Purpose::reply ||
+                      is_told_apart<Variant>(std::make_index_sequence<kIndex>())) {
+          if (value.index() != kIndex) return;
+          this->write(std::get<kIndex>(value));
+          is_written = true;
+        }
+      }
+    });
+    return is_written;
   }
 
   template <class T>

@@ -145,7 +145,8 @@ take({worker_news, _Port, {checked, Tag, Result}}, #workers{checks = Checks} = W
     gen_server:reply(From, Result),
     Workers#workers{checks = Others};
 take({log, Level, Text}, Workers) ->
-    logger:log(Level, "supervisorring: ~ts", [Text]),
+    Name = element(Level + 1, {debug, info, notice, warning, error}),
+    logger:log(Name, "supervisorring: ~ts", [Text]),
     Workers;
 take(_Figures, Workers) ->
     Workers.

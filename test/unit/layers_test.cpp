@@ -97,10 +97,13 @@ TEST(Layers, OnlyTheProgramAndTheDatabaseDriversDoIo) {
     if (starts_with_any(file, drivers)) continue;
     // Terms go between the threads of the workers, so what terms share is locked too.
     const bool has_threads = starts_with_any(file, {"worker/", "otp/term/node_pool"});
-    for (const std::string& header : headers)
+    for (const std::string& header : headers) {
+      // It protects a page of a thread's own stack, which is no I/O.
+      if (file == "worker/threads/thread_crew.cpp" && header == "sys/mman.h") continue;
       EXPECT_FALSE((starts_with_any(header, outside) && !pure.contains(header)) ||
                    starts_with_any(header, drivers) || (threads.contains(header) && !has_threads))
           << file << " includes " << header;
+    }
   }
 }
 

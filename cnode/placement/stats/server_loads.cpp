@@ -36,7 +36,7 @@ bool is_behind(const ServerLoads::Report& report) {
 ServerLoads::Load ServerLoads::Load::without_expired(Instant now) const {
   Load load = *this;
   if (now - reported_at > kLoadIsValid) {
-    load.report = {.slowest_ms = report.slowest_ms};
+    load.report = {.slowest_ms = report.slowest_ms, .is_unawaited = true};
     load.behind_since.reset();
   }
   if (now - slowest_at > kSlowestIsKept) load.report.slowest_ms = 0;

@@ -36,7 +36,7 @@ class ServerLoads {
   struct Report {
     std::uint64_t open_calls = 0, queued = 0, running_ms = 0;
     std::uint64_t slowest_ms = 0, refusals = 0;  // since the previous report
-    bool is_unawaited = true;                    // No call of the application is queued or running.
+    bool is_unawaited = false;                   // No call of the application is queued or running.
   };
   void reported(const Term& id, const Report&, Instant now);
   void arrived_late(const Term& id, std::uint64_t late_ms, Instant now);

@@ -26,7 +26,7 @@ constexpr Duration kPagePause = std::chrono::milliseconds(10);
 constexpr std::size_t kMaxWaking = 32, kTimersAtOnce = 8;
 // Quick timers share their writes, up to all that a listing has, while they take less than this.
 constexpr Duration kTimersTake = std::chrono::milliseconds(100);
-constexpr std::size_t kMostDoublings = 4;
+constexpr std::size_t kMostMoreTimers = 120;
 // A server that takes longer to start, or then to answer, is slow by itself and must not hold up
 // the others.
 constexpr Duration kActivationCountsFor = std::chrono::milliseconds(500);
@@ -386,7 +386,7 @@ void Dispatcher::run_delivery(ProcessContext& context, const WakeupPtr& wakeup, 
                               WallMs confirmed) {
   const RowKind kind = queue.rows.front().queue.kind();
   const bool is_timer = kind == RowKind::timer;
-  if (is_timer && wakeup->timers >= kTimersAtOnce << wakeup->doublings)
+  if (is_timer && wakeup->timers >= kTimersAtOnce + wakeup->more_timers)
     return void(wakeup->has_news = true);
   if (is_timer) ++wakeup->timers;
   std::vector<Term> names;
@@ -395,9 +395,9 @@ void Dispatcher::run_delivery(ProcessContext& context, const WakeupPtr& wakeup, 
   const auto done = [this, wakeup, names, is_timer, listing = wakeup->listings](ProcessContext& own,
                                                                                 Delivery::End end) {
     if (is_timer && --wakeup->timers == 0) {
-      const Duration took = own.time().now - wakeup->listed_at;
-      if (took > kTimersTake && wakeup->doublings > 0) --wakeup->doublings;
-      else if (2 * took < kTimersTake && wakeup->doublings < kMostDoublings) ++wakeup->doublings;
+      std::size_t& more = wakeup->more_timers;
+      if (own.time().now - wakeup->listed_at > kTimersTake) more /= 2;
+      else more = std::min(more + kTimersAtOnce, kMostMoreTimers);
     }
     for (const Term& name : names) wakeup->busy.erase(name);
     if (end == Delivery::End::lost) return instance_lost(own, wakeup, Retry::yes);

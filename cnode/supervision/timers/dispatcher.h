@@ -90,7 +90,7 @@ class Dispatcher final : public PeerTopic {
     Instant listed_at = {};
     std::unordered_set<Term> busy = {};  // the queues that have a delivery
     std::size_t timers = 0;              // among those
-    std::size_t doublings = 0;           // of how many timers fire at once
+    std::size_t more_timers = 0;         // than at first may fire at once
   };
   using WakeupPtr = std::shared_ptr<Wakeup>;
   // What the owners of a supervisor's servers depend on.

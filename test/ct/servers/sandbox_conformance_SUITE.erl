@@ -1,5 +1,6 @@
 %% Runs the cases for a ring against both kinds of sandbox, in Erlang, Elixir and C++, on a node
-%% without a port program. Those that are left out need a C node, a real store, eviction or an operator.
+%% without a port program. Those that are left out need a C node, a real store, eviction or an
+%% operator.
 -module(sandbox_conformance_SUITE).
 
 -compile([export_all, nowarn_export_all]).

@@ -13,7 +13,7 @@ rows() -> [{"actor_reads", fun reads/1}, {"actor_saves", fun saves/1}].
 
 reads(Dir) ->
     with_nodes(Dir, fun(Member) ->
-        bench_quorum:compare("reads of an actor a second (target for the ratio: at most 1.2)",
+        bench_quorum:compare("reads of an actor a second",
                              ["1 caller"], [{"100 bytes", 100}, {"1 MB", 1000000}],
                              fun(Bytes) -> [rate(Dir, Member, "read", [6, Bytes, 1])] end)
     end).
@@ -22,7 +22,7 @@ saves(Dir) ->
     [{Rival, {[First | _] = Beams, Pids}}] = bench_store:rivals(mnesia, Dir, 1000, 100),
     with_nodes(Dir, fun(Member) ->
         bench_quorum:compare(
-          "saving calls a second (target for the ratio with 256 callers: 3)",
+          "saving calls a second",
           ["16 callers", "256 callers"],
           [{"C nodes", fun(Callers) -> rate(Dir, Member, "update", [1000, 100, Callers]) end},
            {Rival, fun(Callers) -> bench_quorum:rate(First, Pids, Callers) end}],

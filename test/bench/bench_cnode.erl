@@ -59,12 +59,11 @@ calls(Dir, Caller, Other) ->
     All = InCpp ++ [{"another BEAM", by_address(Server)}],
     [check_replies(Caller, All, Kind) || Kind <- [binary, floats, maps]],
 
-    compare("calls a second (targets for the ratio to erl_interface: 0.9 and 0.8 for small ones, "
-            "1.1 for floats and 1.15 for maps; beside a BEAM, 1.0 and 1.15)",
+    compare("calls a second",
             Caller, All,
             [{"small, 1 caller", small, 1}, {"small, 16 callers", small, 16},
              {"1 MB binary", binary, 1}, {"100,000 floats", floats, 1}, {"1,000 maps", maps, 1}]),
-    compare("calls a second (target for the ratio to erl_interface on two cores: 1.5)",
+    compare("calls a second",
             Caller, InCpp, [{"1 ms of computing, 8 callers", computing, 8}]),
     bench:kill(ByHand).
 

@@ -59,7 +59,7 @@ saves(Dir) ->
     _ = [bench_quorum:on(First, each, [Ids, update]) || {_, [First | _]} <- Rings],
 
     Rates = fun([First | _]) -> [bench_quorum:rate(First, Ids, N) || N <- ?CALLERS] end,
-    bench_quorum:compare("saving calls a second (target: 0.97 of 0.9)", labels(), Rings, Rates),
+    bench_quorum:compare("saving calls a second", labels(), Rings, Rates),
     [bench_quorum:stop(Members) || {_, Members} <- Rings].
 
 starts(Dir) ->
@@ -68,8 +68,7 @@ starts(Dir) ->
                                         || {Name, Release} <- [{"no settings", Own} | Earlier]]],
     Rings = [{Name, bench_starts:ring(Dir, Release, 3)} || {Name, Release} <- Releases],
 
-    bench_quorum:compare("start_child a second (targets: no settings 0.8 of sync: false with 256 "
-                         "callers, and sync: false 0.95 of 0.9)", labels(), Rings,
+    bench_quorum:compare("start_child a second", labels(), Rings,
                          fun([First | _]) -> [start_rate(First, N) || N <- ?CALLERS] end),
     [bench_quorum:stop(Members) || {_, Members} <- Rings].
 

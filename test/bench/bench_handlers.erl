@@ -20,14 +20,12 @@ handlers(Dir) ->
         Columns = bench_quorum:transpose(proplists:get_all_values(Function, Rounds)),
         io:format(Format, lists:map(Combine, Columns))
     end,
-    Print(slow, "120 calls of 50 ms answered in time: ~b, by a GenServer ~b, ratio ~.2f"
-                "   (target: 0.9)~n"),
-    Print(keys, "a saving call with 100,000 keys: ~b us, with none ~b us, ratio ~.2f"
-                "   (target: 1.2)~n"),
+    Print(slow, "120 calls of 50 ms answered in time: ~b, by a GenServer ~b, ratio ~.2f~n"),
+    Print(keys, "a saving call with 100,000 keys: ~b us, with none ~b us, ratio ~.2f~n"),
     Print(overload, "useful replies a second at ten times the capacity: ~.1f, at the peak ~.1f, "
-                    "ratio ~.2f   (target: 0.8)~n"
+                    "ratio ~.2f~n"
                     "    a call takes ~.1f ms a second after that load, and ~.1f ms before it~n"),
-    Print(crashes, "good calls beside ~b crashes in 25 s: ~b, of which ~b fail   (target: 0)~n").
+    Print(crashes, "good calls beside ~b crashes in 25 s: ~b, of which ~b fail~n").
 
 measure(Dir) ->
     [{_, Node} | _] = Members =

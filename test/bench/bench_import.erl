@@ -30,7 +30,7 @@ measure(Store, Dir, Settings, Count) ->
     CallsUs = erpc:call(Node, bench_servers, each, [Fresh, update, ?CALLERS]),
     Imported = Count * 1000000 div ImportUs,
     Called = Tenth * 1000000 div CallsUs,
-    io:format("new states a second in ~s, imported / by calls: ~b / ~b = ~.1f (target 5)~n",
+    io:format("new states a second in ~s, imported / by calls: ~b / ~b = ~.1f~n",
               [Store, Imported, Called, Imported / Called]),
     [io:format("    peak MiB of ~s, with ~b / ~b states: ~b / ~b~n",
                [Who, Tenth, Count, Few div 1024, Many div 1024])

@@ -22,8 +22,7 @@
 rows() -> [{"isolation", fun isolation/1}].
 
 isolation(Dir) ->
-    io:format("p99 of healthy servers in ms, without / beside a bad party"
-              "   (target: at most twice, or under 50)~n"),
+    io:format("p99 of healthy servers in ms, without / beside a bad party~n"),
     [compare(Dir, Name, Party) || {Name, Party} <- [{"a hung client", fun hung_client/2},
                                                     {"hanging callbacks", fun hanging_callbacks/2},
                                                     {"a dead target", fun dead_target/2}]].

@@ -31,7 +31,7 @@ pooler(Dir, #{url := Url} = Server) ->
         bench:await(fun() -> psql(Server#{url := Pooled}, "select 1") =:= "1" end),
         Rings = [bench_store:ring(Dir, 3, [{store, Store}, {store_schema, Schema}])
                  || {Store, Schema} <- [{Url, direct}, {Pooled, pooled}]],
-        io:format("updates a second in PostgreSQL, directly / through PgBouncer (target 0.7)~n"),
+        io:format("updates a second in PostgreSQL, directly / through PgBouncer~n"),
         lists:foreach(fun(Callers) -> compare(Rings, Callers) end, ?CALLERS),
         lists:foreach(fun({Members, _}) -> stop(Members) end, Rings)
     after
@@ -47,7 +47,7 @@ compare([Direct, Pooled], Callers) ->
 -spec database(file:filename(), server()) -> ok.
 database(Dir, Server) ->
     [Three, Twelve] = [cpu_per_update(Dir, Server, Size) || Size <- [3, bench:scaled(12, 4)]],
-    io:format("us of PostgreSQL's CPU per update, 12 / 3 members: ~b / ~b = ~.2f (target 1.5)~n",
+    io:format("us of PostgreSQL's CPU per update, 12 / 3 members: ~b / ~b = ~.2f~n",
               [Twelve, Three, Twelve / Three]).
 
 cpu_per_update(Dir, #{url := Url} = Server, Size) ->

@@ -25,13 +25,13 @@ calls(Dir) ->
     _ = [on(First, fill, [handled, ?RUNNING]) || {_, [First | _]} <- All],
     _ = [on(First, fill, [listed, ?RUNNING]) || {_, [First | _]} <- Rings],
 
-    compare("exec (target: 0.45 of the legacy rate)", All, exec, scaled(4000, 20)),
-    compare("ensure_started of a running child (target: 0.3 of the CPU time of 0.7)", Rings,
+    compare("exec", All, exec, scaled(4000, 20)),
+    compare("ensure_started of a running child", Rings,
             ensure_started, scaled(4000, 20)),
-    compare("start_child with a handler (target: 0.8 of the CPU time of 0.7)", All,
+    compare("start_child with a handler", All,
             start_with_handler, scaled(500, 10)),
     compare("start_child", Rings, start, scaled(1000, 10)),
-    bench_quorum:compare("the first call after a crash (target: 0.2 of the time of 0.7)",
+    bench_quorum:compare("the first call after a crash",
                          ["median time, us", "mean time, us"], Rings,
                          fun([First | _]) -> on(First, first_call_us, [scaled(100, 5)]) end),
     [bench_quorum:stop(Members) || {_, Members} <- All].
@@ -53,8 +53,7 @@ joins(Dir) ->
     Rings = [{Name, {Release, ring(Dir, Release, 2)}}
              || {Name, Release} <- bench_quorum:releases()],
     _ = [on(First, fill, [listed, ?BEFORE_JOIN]) || {_, {_, [First | _]}} <- Rings],
-    bench_quorum:compare("a third member joins 1,000 children that both others have called "
-                         "(target: 0.85 of the CPU time of 0.7)",
+    bench_quorum:compare("a third member joins 1,000 children that both others have called",
                          ["CPU time for 333 that move, ms", "packets for 333", "time, ms"], Rings,
                          fun({Release, Members}) -> join(Dir, Release, Members) end),
     [bench_quorum:stop(Members) || {_, {_, Members}} <- Rings].

@@ -33,9 +33,9 @@ timers(Dir, Store, Settings) ->
         bench_servers:medians([erpc:call(Node, ?MODULE, Function, [scaled(Count)])
                                || _ <- lists:seq(1, bench_quorum:rounds())])
     end,
-    io:format("timers, ~s: at ~b a second, lateness p50 ~b ms, p99 ~b ms   (target: 100)~n",
+    io:format("timers, ~s: at ~b a second, lateness p50 ~b ms, p99 ~b ms~n",
               [Store, scaled(500) | Medians(lateness, 500)]),
-    io:format("    ~b saving calls and ~b transfers a second, ratio ~.2f   (target: 0.4)~n",
+    io:format("    ~b saving calls and ~b transfers a second, ratio ~.2f~n",
               Medians(transfers, 5000)),
     bench_servers:stop(Members).
 

@@ -34,7 +34,7 @@ beside(Dir) ->
         fun() -> bench_cnode:rate(bench_cnode:by_id(beside_beam), Kind, Callers) end
     end,
     bench_quorum:compare(
-      "calls a second beside a BEAM (target for the ratio: 0.95)",
+      "calls a second beside a BEAM",
       ["small, 1 caller", "small, 16 callers", "1 MB binary"], Rings,
       fun([{_, Node}]) ->
           [erpc:call(Node, Run) || Run <- [Rate(small, 1), Rate(small, 16), Rate(binary, 1)]]
@@ -52,7 +52,7 @@ small(Dir) ->
     Rings = [{Name, Start(Release)} || {Name, Release} <- releases()],
 
     bench_quorum:compare(
-      "small calls a second to a C node (target for the ratio: 0.97)", ["1 caller", "16 callers"],
+      "small calls a second to a C node", ["1 caller", "16 callers"],
       Rings, fun({[{_, Node}], _}) -> [small_calls(Node, on_c_node, N) || N <- [1, 16]] end),
     [begin bench:kill(CNode), stop(Members) end || {_, {Members, CNode}} <- Rings].
 
@@ -67,7 +67,7 @@ state(Dir) ->
     [erpc:call(Node, Fill) || {_, [{_, Node}]} <- Rings],
 
     bench_quorum:compare(
-      "small changes a second to a C++ state of 0.9 MB (target for the ratio to 0.8: 5)",
+      "small changes a second to a C++ state of 0.9 MB",
       ["1 caller"], Rings, fun([{_, Node}]) -> [small_calls(Node, orders, 1)] end),
     [stop(Members) || {_, Members} <- Rings].
 
@@ -81,7 +81,7 @@ saves(Dir) ->
     _ = [on(First, each, [Ids, update]) || {_, [First | _]} <- Rings],
 
     bench_quorum:compare(
-      "synced saves a second of C++ servers (target for the ratio: 0.85)",
+      "synced saves a second of C++ servers",
       lists:append([[io_lib:format("~b callers", [N]) | bench_cost:labels()] || N <- Callers]),
       Rings,
       fun(Members) ->
@@ -107,8 +107,7 @@ faults(Dir) ->
     Figures = [figures(Own) || Own <- bench_quorum:transpose(Turns)],
 
     bench_quorum:report(
-      "Elixir work during five faults a second (targets: none failed or reset, and a ratio of "
-      "at most 2 for the percentile)",
+      "Elixir work during five faults a second",
       ["faults", "    with another result than their own", "calls to Elixir", "    failed",
        "    median, us", "    99th percentile, us", "    longest, us", "Elixir processes reset"],
       [{"segfaults", segfault}, {"exceptions", crash}], [Figures]),

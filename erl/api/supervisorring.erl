@@ -356,11 +356,10 @@ carry_out_removal(Sup, Id) ->
 %% @doc Starts the children concurrently, and returns the results in the order of the specs.
 -spec start_children(sup(), [child_spec()]) -> [term()].
 start_children(Sup, Specs) ->
-    Numbered = lists:enumerate(Specs),
+    Shares = maps:groups_from_list(fun({N, _Spec}) -> N rem ?STARTERS end, lists:enumerate(Specs)),
     Starters = [spawn_monitor(fun() ->
-                    exit({started, [{N, start_child(Sup, Spec)}
-                                    || {N, Spec} <- Numbered, N rem ?STARTERS =:= Share]})
-                end) || Share <- lists:seq(0, ?STARTERS - 1)],
+                    exit({started, [{N, start_child(Sup, Spec)} || {N, Spec} <- Share]})
+                end) || Share <- maps:values(Shares)],
     Started = [receive
                    {'DOWN', Monitor, process, _, {started, Some}} -> Some;
                    {'DOWN', Monitor, process, _, Reason} ->

@@ -4,9 +4,9 @@
 %% all that follow until it has caught up. There is one for each caller and child, so a child that
 %% cannot be reached holds up no other. The caller's other requests to the child wait for it.
 %%
-%% A courier sends one cast in each round trip if the child is on a C node, or if the cast has a
-%% meta and goes to another node. Casts to hundreds of unreachable children delay their caller's
-%% other casts (supervisorring_cast_pacer).
+%% A cast takes a round trip if the child is on a C node, or if the cast has a meta and goes to
+%% another node. The courier then sends those that have gathered meanwhile in one request. Casts to
+%% hundreds of unreachable children delay their caller's other casts (supervisorring_cast_pacer).
 -module(supervisorring_cast_queue).
 
 -export([new/0, cast/3, hold/3, is_holding/1, await/2]).
@@ -19,6 +19,9 @@
 
 %% The entry in the dictionary spares all other callers the look-up, and even a function call.
 -define(IS_USED, (get(?MODULE) =:= used)).
+
+-define(BATCH_BYTES, (1 bsl 20)).
+-define(BATCH_MS, 30000).
 
 %% Delivers one cast, and waits until it is on its way to an instance.
 -type deliver() :: fun((Request :: term()) -> ok).
@@ -138,14 +141,66 @@ carry(Table, Key) ->
 
 %% The instance for which a cast is held may have ended, and still be in the location cache.
 carry(Table, {_Caller, Name} = Key, Deliver, Request, Held) ->
-    _ = try (Held =:= 0 andalso send_directly(Name, Request)) orelse Deliver(Request)
-        catch _:Reason -> supervisorring_casts:undelivered(Name, Reason)
-        end,
+    Count = case deliver(Name, Deliver, Request, Held) of
+                directly -> 1;
+                by_gate -> 1 + deliver_all(Name, gather(?BATCH_BYTES))
+            end,
 
     %% The second operation resets that counter.
-    try ets:update_counter(Table, Key, [{#queue.count, -1}, {#queue.held, 0, 0, 0}]) of
+    try ets:update_counter(Table, Key, [{#queue.count, -Count}, {#queue.held, 0, 0, 0}]) of
         [0, _] -> ets:delete_object(Table, #queue{key = Key, courier = self()});
         _ -> carry(Table, Key)
     catch
         error:badarg -> true
+    end.
+
+deliver(Name, Deliver, Request, Held) ->
+    try Held =:= 0 andalso send_directly(Name, Request) orelse Deliver(Request) of
+        true -> directly;
+        _ -> by_gate
+    catch
+        _:Reason -> supervisorring_casts:undelivered(Name, Reason), by_gate
+    end.
+
+%% One that is held ends the batch, and may be no cast at all (supervisorring_held_casts).
+gather(Room) when Room =< 0 ->
+    [];
+gather(Room) ->
+    receive
+        {?MODULE, Request, Deliver, 0} ->
+            [{Request, Deliver, 0} | gather(Room - erlang:external_size(Request))];
+        {?MODULE, Request, Deliver, Held} ->
+            [{Request, Deliver, Held}]
+    after 0 ->
+        []
+    end.
+
+deliver_all(Name, Gathered) ->
+    {Unheld, Last} = lists:splitwith(fun({_, _, Held}) -> Held =:= 0 end, Gathered),
+    Singly = case send_together(Name, [Request || {Request, _, _} <- Unheld]) of
+                 true -> Last;
+                 false -> Gathered
+             end,
+    _ = [deliver(Name, Deliver, Request, Held) || {Request, Deliver, Held} <- Singly],
+    length(Gathered).
+
+%% Returns false if the gate has taken none, as that of release 0.9 never does.
+send_together(_Name, []) ->
+    true;
+send_together(Name, Casts) ->
+    supervisorring_last_calls:searching(fun() ->
+        Pid = supervisorring_places:pid(Name),
+        is_pid(Pid) andalso lists:member(node(Pid), nodes(connected)) andalso
+            supervisorring_liveness:is_known_up(node(Pid)) andalso
+            ask_gate(node(Pid), Name, lists:map(fun supervisorring_meta:unwrap_cast/1, Casts))
+    end).
+
+ask_gate(Node, {Sup, Id} = Name, Casts) ->
+    try
+        erpc:call(Node, supervisorring_gate, cast_all, [Name, Casts], ?BATCH_MS)
+    catch
+        error:{exception, undef, _} -> false;
+        exit:{exception, {noproc, _}} -> false;
+        %% They may have arrived.
+        _:Reason -> supervisorring_outcomes:failed(Sup, Id, {Reason, cast}), true
     end.

@@ -5,7 +5,7 @@
 -include("../supervisorring.hrl").
 
 -export([is_here/0, request/2, operate/2, exec/5, start_child/2, delete_child/2, whereis_child/2,
-         ask/3, child_of/1, is_starting/1, runs/1, has_left/0]).
+         ask/3, child_of/1, specs_of/2, is_starting/1, runs/1, has_left/0]).
 
 -define(OPERATE_TIMEOUT_MS, 5000).
 %% Of a change that another member makes.
@@ -229,6 +229,10 @@ child_of(Pid) ->
         #child{key = Name, state = running} -> Name;
         _ -> undefined
     end.
+
+-spec specs_of(supervisorring:sup(), [supervisorring:id()]) ->
+          [supervisor:child_spec() | undefined].
+specs_of(Sup, Ids) -> supervisorring_inputs:request(specs_of, [Sup, Ids]).
 
 %% Whether the child is just being started on this member.
 -spec is_starting(supervisorring:child_name()) -> boolean().

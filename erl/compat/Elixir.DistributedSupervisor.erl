@@ -116,12 +116,31 @@ node_for(Name, Id) ->
 %% child's module.
 -spec children(name()) -> #{id() => {pid(), supervisor:child_spec()}}.
 children(Name) ->
-    Asked = [{Id, Pid, gen_server:send_request({Name, node(Pid)}, {get_childspec, Id})}
-             || {Id, Pid, _Type, _Modules} <- supervisorring:which_children(Name), is_pid(Pid)],
+    Running = [{Id, Pid} || {Id, Pid, _, _} <- supervisorring:which_children(Name), is_pid(Pid)],
+    ByNode = maps:groups_from_list(fun({_Id, Pid}) -> node(Pid) end, Running),
+    Ask = fun(Node, Children, Requests) ->
+        Ids = [Id || {Id, _Pid} <- Children],
+        [{erpc:send_request(Node, supervisorring_member, specs_of, [Name, Ids]), Children}
+         | Requests]
+    end,
     maps:from_list([{Id, {Pid, Spec#{id := Module}}}
-                    || {Id, Pid, Request} <- Asked,
-                       {reply, {ok, #{start := {Module, _, _}} = Spec}}
-                           <- [gen_server:receive_response(Request, ?CHILDREN_TIMEOUT_MS)]]).
+                    || {Request, Children} <- maps:fold(Ask, [], ByNode),
+                       {{Id, Pid}, #{start := {Module, _, _}} = Spec}
+                           <- lists:zip(Children, specs(Request, Name, Children))]).
+
+%% A legacy node and a member of 0.9 have to be asked for each child.
+specs(Request, Name, Children) ->
+    try
+        erpc:receive_response(Request, ?CHILDREN_TIMEOUT_MS)
+    catch
+        _:_ ->
+            Asked = [gen_server:send_request({Name, node(Pid)}, {get_childspec, Id})
+                     || {Id, Pid} <- Children],
+            [case gen_server:receive_response(Each, ?CHILDREN_TIMEOUT_MS) of
+                 {reply, {ok, Spec}} -> Spec;
+                 _ -> undefined
+             end || Each <- Asked]
+    end.
 
 %% @doc The pids of the children that run here.
 -spec local_children(name()) -> [pid() | restarting].

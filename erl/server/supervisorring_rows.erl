@@ -13,12 +13,17 @@
 -type key() :: supervisorring_row_format:key().
 -type option() :: {'after' | before, key()} | {first | last, non_neg_integer()}.
 -type options() :: [option()] | #{'after' | before => key(), first | last => non_neg_integer()}.
+%% It sorts a name by its distance from one side.
+-type distance() :: supervisorring_row_format:name() | [integer() | shorter].
 -export_type([options/0]).
 
 -record(rows, {module :: module(),
                version :: pos_integer(),
                host :: supervisorring_host:host() | none, % A dry run has none.
                edits = #{} :: supervisorring_row_table:edits(),
+               %% The names of the edits, for each side from which a range has been read.
+               sorted = #{} :: #{supervisorring_row_format:side() =>
+                                     gb_trees:tree(distance(), supervisorring_row_format:name())},
                edited_bytes = 0 :: non_neg_integer(),
                %% So many of those do not count against the limit of a callback.
                exempt_bytes = 0 :: non_neg_integer() | infinity}).
@@ -62,7 +67,7 @@ close() ->
 take_change() ->
     case erlang:get(?MODULE) of
         #rows{edits = Edits} = Rows when map_size(Edits) > 0 ->
-            Settled = Rows#rows{edits = #{}, edited_bytes = 0, exempt_bytes = 0},
+            Settled = Rows#rows{edits = #{}, sorted = #{}, edited_bytes = 0, exempt_bytes = 0},
             set(Settled),
             {Edits, bytes_after(Edits, Settled)};
         #rows{exempt_bytes = 0} ->
@@ -144,7 +149,15 @@ stage(Name, Edit, Before) ->
 with_edit(Name, Edit, #rows{edits = Edits, edited_bytes = Before} = Rows) ->
     Replaced = case Edits of #{Name := Old} -> cost_of_edit(Name, Old); #{} -> 0 end,
     Rows#rows{edits = Edits#{Name => Edit},
+              sorted = maps:map(fun(Side, Names) -> with_name(Name, Side, Names) end,
+                                Rows#rows.sorted),
               edited_bytes = Before - Replaced + cost_of_edit(Name, Edit)}.
+
+with_name(Name, Side, Names) -> gb_trees:enter(distance(Side, Name), Name, Names).
+
+%% OTP 25 cannot walk a tree backwards. An atom sorts behind all numbers.
+distance(first, Name) -> Name;
+distance(last, Name) -> [-Byte || Byte <- binary_to_list(Name)] ++ [shorter].
 
 cost_of_edit(Name, erase) -> ?FORMAT:cost(Name, <<>>);
 cost_of_edit(Name, Bytes) -> ?FORMAT:cost(Name, Bytes).
@@ -159,9 +172,34 @@ get(Collection, Key, Default) ->
 
 -spec range(collection(), options()) -> [{key(), Value :: term()}].
 range(Collection, Options) ->
-    Rows = rows(rows),
+    Before = rows(rows),
+    #range{side = Side} = Range = parse(Collection, Options),
+    Rows = sorted_from(Side, Before),
+    set(Rows),
     [{?FORMAT:key(Name), value(Collection, Bytes, Rows)}
-     || {Name, Bytes} <- in_range(parse(Collection, Options), Rows)].
+     || {Name, Bytes} <- in_range(Range, Rows#rows{edits = nearest_edits(Range, Rows)})].
+
+sorted_from(Side, #rows{sorted = Sorted} = Rows) when is_map_key(Side, Sorted) ->
+    Rows;
+sorted_from(Side, #rows{sorted = Sorted, edits = Edits} = Rows) ->
+    Add = fun(Name, _Edit, Names) -> with_name(Name, Side, Names) end,
+    Rows#rows{sorted = Sorted#{Side => maps:fold(Add, gb_trees:empty(), Edits)}}.
+
+%% An edit beyond as many puts as the range counts cannot change the result.
+nearest_edits(#range{side = Side, from = From, until = Until} = Range, Rows) ->
+    Start = distance(Side, case Side of first -> From; last -> Until end),
+    Names = gb_trees:iterator_from(Start, map_get(Side, Rows#rows.sorted)),
+    maps:from_list(take_edits(gb_trees:next(Names), Range, Rows#rows.edits)).
+
+take_edits({_, Until, Names}, #range{side = last, until = Until} = Range, Edits) ->
+    take_edits(gb_trees:next(Names), Range, Edits);
+take_edits({_, Name, Names}, #range{from = From, until = Until, count = Count} = Range, Edits)
+  when Count =/= 0, From =< Name, Name < Until ->
+    Edit = map_get(Name, Edits),
+    Left = case Edit of erase -> Count; _ -> less(Count, 1) end,
+    [{Name, Edit} | take_edits(gb_trees:next(Names), Range#range{count = Left}, Edits)];
+take_edits(_NoneInRange, _Range, _Edits) ->
+    [].
 
 in_range(#range{from = From, until = Until, side = Side, count = Count} = Range, Rows) ->
     #{stored := Stored, edits := Edits} = view({Side, ?PAGE_ROWS, From, Until}, Rows),

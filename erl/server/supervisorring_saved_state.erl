@@ -73,8 +73,17 @@ check(Module, Saved, {_, Encoded}) ->
             end
     end.
 
-may_have_pid([]) -> false;
-may_have_pid([Part | Rest]) -> binary:match(Part, pid_tags()) =/= nomatch orelse may_have_pid(Rest).
+may_have_pid(Parts) ->
+    lists:any(fun(Part) ->
+        lists:any(fun(Match) -> may_be_pid(Match, Part) end, binary:matches(Part, pid_tags()))
+    end, Parts).
+
+%% The number 88 before an atom has the same two bytes, but only the name of a node has an at sign.
+may_be_pid({At, 2}, Bytes) when At + 3 < byte_size(Bytes) ->
+    Length = min(binary:at(Bytes, At + 2), byte_size(Bytes) - At - 3),
+    lists:member($@, binary_to_list(binary:part(Bytes, At + 3, Length)));
+may_be_pid({_At, Length}, _Bytes) ->
+    Length > 2.
 
 %% Compiling the pattern takes longer than searching a small state.
 pid_tags() ->

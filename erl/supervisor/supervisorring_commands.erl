@@ -125,6 +125,7 @@ start_keeper(#child{key = Key} = Child) ->
 kill_proxy(#child{key = Key, keeper = undefined}) ->
     supervisorring_children:remove(Key);
 kill_proxy(#child{key = Key, keeper = Proxy}) ->
+    _ = order(element(1, Key), {killed, Proxy}),
     exit(Proxy, kill),
     supervisorring_children:remove(Key).
 

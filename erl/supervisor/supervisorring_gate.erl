@@ -23,7 +23,7 @@
 -include("../supervisorring.hrl").
 
 -export([start_link/0, started/2, execute/3, members_gone/1]).
--export([program_gone/0, supervisor_gone/1, leave_ring/2]).
+-export([program_gone/0, supervisor_gone/1, leave_ring/2, cast_all/2]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 -type key() :: supervisorring_tickets:key().
@@ -91,6 +91,11 @@ program_gone() -> gen_server:call(?MODULE, program_gone, infinity).
 -spec supervisor_gone(supervisorring:sup()) -> ok.
 supervisor_gone(Sup) -> gen_server:cast(?MODULE, {supervisor_gone, Sup}).
 
+%% Delivers all casts if the child runs here and nothing is held for it, and otherwise none.
+-spec cast_all(supervisorring:child_name(), [{supervisorring_meta:meta(), Request :: term()}]) ->
+          boolean().
+cast_all(Key, Casts) -> gen_server:call(?MODULE, {cast_all, Key, Casts}, infinity).
+
 %% Has this member leave the ring, and waits until the casts that are held here have been passed on.
 -spec leave_ring(Forget :: boolean(), HandOverMs :: non_neg_integer()) ->
           supervisorring_port:left().
@@ -140,6 +145,15 @@ handle_call({cast, Key, Request, Where}, {Caller, _} = From, Before) ->
     {Answer, State} = cast(way_for(node(Caller), Key, Before), Key, Cast, Where, Before),
     supervisorring_remote:reply(From, Answer),
     {noreply, State};
+handle_call({cast_all, {Sup, _Id} = Key, Casts}, _From, State) ->
+    case way(Key, State) of
+        {go, Pid} ->
+            [gen_server:cast(Pid, supervisorring_meta:wrap_cast(Sup, Meta, Request))
+             || {Meta, Request} <- Casts],
+            {reply, true, State};
+        _ ->
+            {reply, false, State}
+    end;
 handle_call({way, Key, _Borrower}, From, State) when is_map_key(Key, State#gate.telling) ->
     supervisorring_remote:reply(From, again),
     {noreply, State};

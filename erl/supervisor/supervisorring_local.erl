@@ -75,6 +75,10 @@ handle({?ORDER, {stop_children, Alias}}, #local{sup = Sup} = Local) ->
     end_children(Sup),
     Alias ! {Alias, stopped},
     Local;
+%% The program knows, and to look for the child of each such exit would scan all children.
+handle({?ORDER, {killed, Proxy}}, Local) ->
+    unlink(Proxy),
+    receive {'EXIT', Proxy, _} -> Local after 0 -> Local end;
 handle({?ORDER, {start, Key}}, Local) ->
     start(Key),
     Local;

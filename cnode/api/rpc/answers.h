@@ -3,6 +3,7 @@
 
 #include <variant>
 
+#include "cluster/member/requests.h"
 #include "otp/node/node.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"

@@ -12,6 +12,7 @@
 #include "api/rpc/lookups.h"
 #include "api/rpc/store_requests.h"
 #include "cluster/member/peer_messages.h"
+#include "supervision/member/native_gate.h"
 #include "supervision/member/shared_state.h"
 #include "supervision/supervisor/change_request.h"
 #include "supervision/supervisor/local_sup.h"
@@ -84,6 +85,23 @@ void define_warning(Node& node, const State& state) {
   node.define_function("supervisorring", "warn_children", 2, warn);
 }
 
+// Returns the spec of each id that is a child here, and otherwise `undefined`. A BEAM's function of
+// that name asks its port program.
+void define_specs_of(Node& node, const State& state) {
+  const auto specs_of = [state](ProcessContext&, const std::vector<Term>& arguments,
+                                const RpcDone& done) {
+    const SupervisorState* const sup = state->find(arguments[0]);
+    std::vector<Term> specs;
+    for (const Term& id : arguments[1].elements()) {
+      const auto view = sup != nullptr && sup->local ? sup->local->find(id) : std::nullopt;
+      specs.push_back(view ? to_map(view->spec) : atom("undefined"));
+    }
+    done(Term::list(std::move(specs)));
+  };
+  for (const char* const module : {"supervisorring", "supervisorring_member"})
+    node.define_function(module, "specs_of", 2, specs_of);
+}
+
 }  // namespace
 
 void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
@@ -102,6 +120,8 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
   define_store_requests(node, state->stores.store, state->committer);
   define_removal(node);
   define_warning(node, state);
+  define_specs_of(node, state);
+  define_gate_functions(node, state->supervisors);
   define_elixir_supervisor(node, state);
   define_call(node, state->supervisors, state->resolver, state->ambiguous_exits,
               state->availability, state->ring);

@@ -29,4 +29,23 @@ void NativeGate::handle_call(ProcessContext& context, const Term& from, const Te
   });
 }
 
+void define_gate_functions(Node& node, const Supervisors& supervisors) {
+  const auto cast_all = [&supervisors](ProcessContext& context, const std::vector<Term>& arguments,
+                                       const RpcDone& done) {
+    const Term &child = arguments[0], &casts = arguments[1];
+    const SupervisorState* const sup = supervisors.find(child[0]);
+    const auto view = sup != nullptr && sup->local ? sup->local->find(child[1]) : std::nullopt;
+    if (!view || view->state != Supervisor::ChildState::running ||
+        sup->local->is_handing_off(view->pid))
+      return done(Term::boolean(false));
+
+    for (const Term& cast : casts.elements()) {
+      const Term meta = sup->flags.on_demand && cast[0].is_binary() ? cast[0] : Term();
+      context.cast(view->pid, request_meta::wrap_cast(meta, cast[1]));
+    }
+    done(Term::boolean(true));
+  };
+  node.define_function("supervisorring_gate", "cast_all", 2, cast_all);
+}
+
 }  // namespace supervisorring

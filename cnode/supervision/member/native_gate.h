@@ -8,7 +8,7 @@
 
 #include <memory>
 
-#include "otp/node/process.h"
+#include "otp/node/node.h"
 #include "placement/owners/supervisors.h"
 
 namespace supervisorring {
@@ -26,5 +26,8 @@ class NativeGate : public Process {
 
   const Supervisors& supervisors_;
 };
+
+// Defines supervisorring_gate:cast_all/2, as a BEAM has it.
+void define_gate_functions(Node&, const Supervisors&);
 
 }  // namespace supervisorring

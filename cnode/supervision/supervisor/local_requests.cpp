@@ -12,7 +12,11 @@ namespace supervisorring {
 namespace {
 
 // supervisor:which_child/2 of OTP 28.
-Term which_child_of(const Term& children, const Term& id) {
+Term which_child_of(const SupervisorState& sup, const Term& id) {
+  if (const auto view = sup.local->find(id); view && view->state == Supervisor::ChildState::running)
+    return ok_answer(tuple(id, view->pid, to_term(view->spec.type), view->spec.modules));
+
+  const Term children = which_children_here(sup);
   for (const Term& child : children.elements())
     if (child[0] == id) return ok_answer(child);
   return error_answer(atom("not_found"));
@@ -188,7 +192,7 @@ std::pair<Term, SharedSpec> LocalRequests::to_keep(const Term& spec,
 std::optional<Term> LocalRequests::answered_at_once(const SupRequest& request) const {
   if (request.is(Kind::which_children) && !sup_.local->stopping()) return which_children_here(sup_);
   if (request.is(Kind::which_child) && !sup_.local->stopping())
-    return which_child_of(which_children_here(sup_), request.id);
+    return which_child_of(sup_, request.id);
   if (request.is(Kind::count_children) && !sup_.local->stopping()) return count_children_here(sup_);
   const auto minority = parts_.minority_refusal();
   const bool deletes = request.is(Kind::delete_child);

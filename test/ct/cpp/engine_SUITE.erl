@@ -15,7 +15,8 @@ suite() -> [{timetrap, {seconds, 90}}].
 all() -> [{group, ring}, {group, no_ring}].
 
 groups() ->
-    [{ring, [casts_keep_their_order, trades_are_published_after_their_save,
+    [{ring, [casts_keep_their_order, casts_without_waiting_keep_their_order,
+             trades_are_published_after_their_save,
              an_operator_replaces_a_state, a_saved_message_may_lack_a_field,
              a_refused_message_leaves_the_object, late_messages_are_a_backlog]},
      {no_ring, [a_sandbox_delivers_in_both_directions, a_sandbox_has_the_clock,
@@ -51,10 +52,19 @@ casts_keep_their_order(Config) ->
          || {To, _} <- ?HOSTS]
     end).
 
+%% These travel in batches, and the call follows the last one.
+casts_without_waiting_keep_their_order(Config) ->
+    on_each_host(Config, fun(Sup) ->
+        Options = [{wait, false}, {meta, #{trace => 1}}],
+        [supervisorring:cast(Sup, flooded, {note, N}, Options) || N <- lists:seq(1, 3000)],
+        ?assertEqual(lists:seq(1, 3000), call(Sup, flooded, seen))
+    end).
+
 trades_are_published_after_their_save(Config) ->
     on_each_host(Config, fun(Sup) ->
         ok = pg:join(trades, Sup, self()),
-        Trade = fun(Count, Fails) -> call(Sup, trading, {trade, {pg, trades, Sup}, Count, Fails}) end,
+        Topic = {pg, trades, Sup},
+        Trade = fun(Count, Fails) -> call(Sup, trading, {trade, Topic, Count, Fails}) end,
         ?assertExit({{cpp_exception, _}, _}, Trade(3, true)),
         [ok = Trade(Count, false) || Count <- [1, 15000, 1]],
         ?assertEqual(lists:seq(1, 15002),

@@ -35,7 +35,8 @@
 %%   time.</li>
 %% <li>The option `max_active' does not apply, and dead letters cannot be retried or dropped.</li>
 %% <li>Its C++ servers have a worker process of their own, so a fault ends those of no other
-%%   test. A class wins over a module of the same name.</li>
+%%   test. It fails all their open calls with `{:cpp_fault, text}', and counts as a crash of a
+%%   saved message. A class wins over a module of the same name.</li>
 %% </ul>
 -module('Elixir.Supervisorring.Sandbox').
 

@@ -19,6 +19,8 @@
 %% <ul>
 %% <li>It runs a C++ class only as a server. Call a plain C++ child on the ring of the test node, or
 %%   use `mix supervisorring.test'.</li>
+%% <li>A fault in C++, such as a segmentation fault, ends the server with
+%%   `{:shutdown, {:workers_died, text}}'.</li>
 %% <li>It does not run `upgrade/2' on `:restore', so call that function directly.</li>
 %% <li>It delivers no saved messages. A `GenServer.cast/2' reaches the same handler, but `postpone'
 %%   raises there. In a timer's handler, `postpone' works.</li>

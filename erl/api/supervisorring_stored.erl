@@ -59,16 +59,19 @@ open(Sup) ->
             supervisorring_discovery:await(Sup, supervisorring_deadline:from_timeout(5000)),
             {start, server_module(Sup)};
         #scope{servers = #{Sup := Module}} = Sandbox ->
-            {Sandbox, {ok, Module}}
+            {Sandbox, loaded(Module)}
+    end.
+
+%% A C++ class has no module.
+loaded(Module) ->
+    case code:ensure_loaded(Module) of
+        {module, _} -> {ok, Module};
+        {error, _} -> none
     end.
 
 server_module(Sup) ->
     try supervisorring_lookup:ask(definition, [Sup]) of
-        {ok, _, {#{on_demand := Module}, _}} ->
-            case code:ensure_loaded(Module) of
-                {module, _} -> {ok, Module};
-                {error, _} -> none
-            end;
+        {ok, _, {#{on_demand := Module}, _}} -> loaded(Module);
         _ -> none
     catch
         exit:{noproc, _} -> none

@@ -17,6 +17,11 @@
 
 %% The process that all classes share is [], and another has the name of its class.
 -type group() :: [] | atom().
+%% In a test, the BEAM also sends what a port program would (cnode/worker/remote/worker_messages.h).
+-type event() :: supervisorring_protocol:event()
+               | {hello, reference()} | {no_core} | {read_lease | test_clock, integer()}
+               | {start, map()} | {stored, Proxy :: pid(), pos_integer(), Result :: term(), false}
+               | {check_import, reference(), Start :: tuple(), State :: term()}.
 -export_type([group/0]).
 
 -record(state,
@@ -47,7 +52,7 @@ start_link(Group) ->
     Pid.
 
 %% A proxy has no owner if the worker process has ended before the proxy's start.
--spec report(Owner :: pid() | [], supervisorring_protocol:event()) -> ok.
+-spec report(Owner :: pid() | [], event()) -> ok.
 report([], _Event) -> ok;
 report(Owner, Event) -> Owner ! {?ORDER, {report, Event}}, ok.
 

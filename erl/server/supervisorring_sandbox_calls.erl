@@ -28,7 +28,9 @@ call(Name, Request, Ms, Scope) ->
 call_instance(Pid, Request, Ms) ->
     try gen_server:call(Pid, Request, Ms)
     catch
-        exit:{{shutdown, {workers_died, _}} = Fault, {gen_server, call, _}} -> fail(Fault);
+        %% Nobody is blamed, so all open calls of this test fail, and none is repeated.
+        exit:{{shutdown, {workers_died, Text}}, {gen_server, call, _}} ->
+            fail({not_started, {cpp_fault, Text}});
         exit:{Reason, {gen_server, call, _}} -> fail({instance_ended, Reason})
     end.
 

@@ -112,6 +112,8 @@ finish(Reason, #proxy{}) ->
 news({store, Number, Request}, Proxy) ->
     report({stored, self(), Number, store(Request, Proxy#proxy.host), false}, Proxy),
     Proxy;
+news({supervisor, {outdated, _Id, _Pid}}, Proxy) ->
+    pass_on('$no_later_class', Proxy);
 news({supervisor, {Tag, _Id, Value}}, #proxy{host = Host} = Proxy) ->
     supervisorring_host:notify(Tag, Value, Host),
     Proxy;

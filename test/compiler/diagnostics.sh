@@ -6,7 +6,7 @@ set -euo pipefail
 export LC_ALL=C
 here=$(cd "$(dirname "$0")" && pwd)
 include=$here/../../cnode/include
-compile=("$@" -std=c++23)
+compile=("$1" -std=c++23 "${@:2}")
 if ! command -v "$1" >/dev/null; then
   printf 'compiler diagnostics\t%s is not installed\n' "$1" >>"${SKIP_REPORT:-/dev/stderr}"
   exit 77

@@ -120,6 +120,7 @@ Result<std::tuple<P...>> decode_arguments(std::span<const Term> given,
     given = completed;
   }
   Mismatch mismatch;
+  mismatch.keeps_later_fields = is_delivery();
   std::size_t failed = 0;
   auto arguments = decode_elements<std::tuple<P...>>(given.data(), mismatch, failed,
                                                      std::index_sequence_for<P...>());

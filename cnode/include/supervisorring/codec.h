@@ -84,7 +84,7 @@ class Mismatch {
   bool allows_other_keys = true;
   // A saved message that both lacks a key and has another one may be misspelled.
   bool allows_renamed_keys = true;
-  // Only a stored value fills a struct's LaterFields.
+  // Only a state, a row or a saved message fills a struct's LaterFields.
   bool keeps_later_fields = false;
   // Nobody is going to read the text. Most alternatives of a variant fail, and that is no error.
   bool is_quiet = false;

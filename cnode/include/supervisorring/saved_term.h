@@ -227,12 +227,12 @@ class NestedDefaults {
   template <class T>
   void add_parts() {
     if constexpr (HasShape<T, Shape::fields>)
-      for_each_field<T>([this](auto field) { add<TypeOfField<decltype(field)>>(); });
+      for_each_field<T>([&](auto field) { add<TypeOfField<decltype(field)>>(); });
     else if constexpr (HasShape<T, Shape::list> || HasShape<T, Shape::optional>)
       add<typename T::value_type>();
     else if constexpr (HasShape<T, Shape::map>) add<typename T::mapped_type>();
     else if constexpr (HasShape<T, Shape::tuple>)
-      [this]<template <class...> class Tuple, class... Part>(Tuple<Part...>*) {
+      [&]<template <class...> class Tuple, class... Part>(Tuple<Part...>*) {
         (this->add<std::remove_cv_t<Part>>(), ...);
       }(static_cast<T*>(nullptr));
   }

@@ -169,6 +169,12 @@ void Activator::start_server(ProcessContext& context, const Term& id, Answer the
 
 void Activator::request_start(ProcessContext& context, const Term& id, Answer then) {
   if (const auto refusal = parts_.minority_refusal()) return then(context, *refusal);
+  if (delegation_.declines(id)) {
+    // No failed start tells the manager that it does not hold the server after all.
+    sup_.tell_manager(
+        context, [id](ChildManager& manager, Instant now) { manager.delegation_begun(id, now); });
+    return then(context, tuple(atom("failed"), tuple(atom("bad_state"), atom("later_field"))));
+  }
   const auto answered = [this, then = std::move(then)](ProcessContext& own, const SupReply& reply) {
     if (reply.value.is_tagged("ok", 2)) {
       sup_.servers->activated();
@@ -323,6 +329,9 @@ bool Activator::handle_message(ProcessContext& context, const Term& message) {
     if (!server.pid.is_pid()) return true;
     if (turns_.ask(server, context.time().now)) begin_passivation(context, server);
     else passivate_waiting(context);
+  } else if (message.is_tagged("outdated", 3) && message[2].is_pid()) {
+    if (delegation_.note_outdated(message[1])) begin_passivation(context, {message[1], message[2]});
+    else context.send(message[2], atom("$no_later_class"));
   } else if (message.is_atom("$turns_are_over")) {
     turn_timer_is_set_ = false;
     passivate_waiting(context);

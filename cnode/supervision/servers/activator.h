@@ -2,6 +2,8 @@
 //
 // It runs in that supervisor's process. An idle instance sends {passivate, Id, Pid}. One that has
 // deleted itself, and is evicted before it can erase its record, sends {activate_after, Id, Ms}.
+// One whose class lacks a later field sends {outdated, Id, Pid}
+// (supervision/supervisor/delegation.h).
 #pragma once
 
 #include <functional>

@@ -19,11 +19,14 @@ constexpr Duration kSearchIsKept = std::chrono::minutes(1);
 // pause, and then at this interval.
 constexpr int kRoundsWithoutPause = 3;
 constexpr Duration kPauseBetweenRounds = std::chrono::seconds(1);
+// To forget one only costs another search.
+constexpr std::size_t kMaxOutdated = 100'000;
 
 }  // namespace
 
 void Delegation::members_changed(ProcessContext& context) {
   searches_.clear();
+  outdated_.clear();
   takeovers_.members_changed();
   modules_.ask_again(context);
 }
@@ -138,10 +141,15 @@ void Delegation::activate(ProcessContext& context, const Term& id, const StartFa
                           const TermAnswer& then) {
   const auto decide = [=, this](ProcessContext& own, bool) {
     const Instant now = own.time().now;
-    takeovers_.note_failure(id, here, now);
+    if (!declines(id)) takeovers_.note_failure(id, here, now);
     if (known_failure(id, now)) return then(own, tuple(atom("failed"), here.reason));
     if (try_next(own, id, members_to_try(id, here), here, then)) return;
 
+    if (declines(id)) {
+      outdated_[id] = Outdated::is_last_resort;
+      forget(id);
+      return then(own, error_answer(atom("not_ready")));
+    }
     if (here.is_of_state()) {
       Search& search = note_failure(id, now);
       search = {.at = now, .rounds = search.rounds + 1, .reason = here.reason};
@@ -155,6 +163,17 @@ void Delegation::activate(ProcessContext& context, const Term& id, const StartFa
   if (here.kind == StartFailure::Kind::class_fault && !modules_.may_decline())
     modules_.find_server_module(context, decide);
   else decide(context, false);
+}
+
+bool Delegation::note_outdated(const Term& id) {
+  if (parts_.resolver.ring_of(sup_)->members().size() < 2) return false;
+  if (outdated_.size() >= kMaxOutdated) outdated_.clear();
+  return outdated_.try_emplace(id, Outdated::declines).first->second == Outdated::declines;
+}
+
+bool Delegation::declines(const Term& id) const {
+  const auto found = outdated_.empty() ? outdated_.end() : outdated_.find(id);
+  return found != outdated_.end() && found->second == Outdated::declines;
 }
 
 std::optional<Term> Delegation::known_failure(const Term& id, Instant now) const {

@@ -6,9 +6,14 @@
 // attempt of a caller tries one member.
 //
 // It remembers the states that no member can load, so that they are not tried again and again.
+//
+// A class may also load a state, and then refuse a change that would lose the field of a later
+// release. Its member is then *outdated* for that server, and declines it until the members change.
+// Once all have declined, the owner runs the server again, and such requests fail.
 #pragma once
 
 #include <optional>
+#include <unordered_map>
 #include <vector>
 
 #include "otp/util/ordered_table.h"
@@ -42,6 +47,9 @@ class Delegation {
   // Returns the reason if the server's state has just failed on all members, and not only once.
   std::optional<Term> known_failure(const Term& id, Instant now) const;
   void forget(const Term& id) { searches_.erase(id); }
+  // Returns false if no other member may know the field.
+  bool note_outdated(const Term& id);
+  bool declines(const Term& id) const;
 
  private:
   // The members on which a server has failed since it last ran.
@@ -68,6 +76,8 @@ class Delegation {
   BeamModules& modules_;
   Takeovers& takeovers_;
   OrderedTable<Term, Search> searches_;  // by id, and the oldest comes first
+  enum class Outdated : bool { declines, is_last_resort };
+  std::unordered_map<Term, Outdated> outdated_;  // by id
   Term last_delegate_;
 };
 

@@ -82,9 +82,13 @@ void Outlet::publish(ProcessContext& context, const Term& topic, const Term& mes
 void Outlet::warn(ProcessContext& context, const std::string& what, const Term& reason) {
   if (context.time().now < next_warning_) return;
   next_warning_ = context.time().now + kOutletWarnsEvery;
+  // An error of this project names its remedy.
+  const Term& cause = reason.is_tagged("exception", 3) ? reason[1] : reason;
+  const std::string text =
+      cause.is_tagged("supervisorring", 3) ? to_text(cause, 500) : failure_summary(cause);
   context.log(LogLevel::warning, "child " + to_text(child_.id, 200) + " of " +
                                      to_text(child_.supervisor, 100) + " has lost " + what + ": " +
-                                     failure_summary(reason));
+                                     text);
 }
 
 }  // namespace supervisorring

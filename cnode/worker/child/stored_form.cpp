@@ -252,6 +252,7 @@ ServerLayer* running_server() {
 
 // A plain child would end, and lose all of a state that it has not saved.
 void refuse_loss(const std::string& text) {
+  if (running_server() != nullptr) running_server()->note_outdated();
   if (!ChildStrand::runs_any() || ChildStrand::running().is_server())
     throw GenServer::Exit{tuple(atom("not_saved"), binary(text))};
   ChildStrand::running().log(LogLevel::warning, "it is saved although " + text);

@@ -66,6 +66,11 @@ void ServerFront::log_dropped_casts(ProcessContext& context, std::int64_t held) 
 
 bool ServerFront::handle_at_once(ProcessContext& context, const Term& message) {
   if (message.is_tagged("$gen_call", 3)) return answer_at_once(context, message[1], message[2]);
+  if (message.is_atom("$no_later_class")) {
+    has_no_later_class_ = true;
+    turns_back_until_ = {};
+    return true;
+  }
   if (message.is_tagged("$server_reminder", 2)) {
     if (!child_.is_forwarding()) reminded(context, message[1]);
     return true;
@@ -228,6 +233,7 @@ void ServerFront::apply(ProcessContext& context, const ServerEvent& event) {
         count(context, "crash", &Load::crashes);
         if (is_active_) load_report(context).crash_reason = crash.reason;
       },
+      [&](const report::Outdated& outdated) { look_for_later_class(context, outdated.repeatable); },
       [&](const report::StopAsked& stop) {
         // A delivered message that stayed in the store would activate the server again.
         ledger_.save_erasures(ledger_.erasure_batch());
@@ -236,6 +242,14 @@ void ServerFront::apply(ProcessContext& context, const ServerEvent& event) {
       [&](const report::Ending&) { report_load(context); },
       [](const auto& /*only_for_the_ledger*/) {}};
   std::visit(cases, event);
+}
+
+// The supervisor passivates this instance, and the caller repeats its call at the next one.
+void ServerFront::look_for_later_class(ProcessContext& context, const Term& repeatable) {
+  tell(context, "outdated", context.self());
+  if (has_no_later_class_ || !ledger_.is_open(repeatable)) return;
+  ledger_.answer(repeatable, atom("late"));
+  turns_back_until_ = context.time().now + server::kTimeToPause;
 }
 
 void ServerFront::callback_returned(ProcessContext& context) {

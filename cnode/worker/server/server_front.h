@@ -91,6 +91,7 @@ class ServerFront {
   void apply(ProcessContext&, const ServerEvent&);
   void callback_returned(ProcessContext&);
   void activated(ProcessContext&);
+  void look_for_later_class(ProcessContext&, const Term& repeatable);
   void warn(ProcessContext&, const std::string& text);
   void warn_of_retry(ProcessContext&, const ServerCall&);
   void send_acks(ProcessContext&);
@@ -136,6 +137,7 @@ class ServerFront {
   bool awaits_erasure_ = false;  // its reminder runs
   server::Fullness message_fullness_;
   bool has_many_rows_ = false;
+  bool has_no_later_class_ = false;  // Its supervisor has said so.
   // It has no timers, monitors or contacts that a passivation would end.
   bool only_serves_ = false;
   // These wait until everything is saved.

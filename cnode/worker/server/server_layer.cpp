@@ -479,6 +479,11 @@ void ServerLayer::answer_unhandled(const Term& value) {
   job_.has_no_handler = true;
 }
 
+void ServerLayer::note_outdated() {
+  const bool has_left_no_trace = job_.key && !job_.has_stepped && job_.inner_calls.empty();
+  report_.emplace_back(server_report::Outdated{has_left_no_trace ? job_.from : Term()});
+}
+
 void ServerLayer::refuse_delivery(const Term& reason) {
   messages_->roll_back();
   count_crash(reason);
@@ -548,6 +553,7 @@ void ServerLayer::step(GenServer& worker) {
   std::optional<Snapshot> snapshot;
   if (state) snapshot = take_state(*std::move(state), std::exchange(job_.must_save, false));
   report_.emplace_back(server_report::Step{job_.from, snapshot, job_.inner_calls_kept_until});
+  job_.has_stepped = true;
   if (staged_rows_) report_own_rows(row_bytes);
   activation_awaits_step_ = false;
   if (messages_ && messages_->is_staged()) report_edits();

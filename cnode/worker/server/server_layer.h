@@ -73,6 +73,7 @@ class ServerLayer {
   bool takes_over() const { return takes_over_; }
   // Returns the structs with their defaults that the record has (worker/child/later_fields.h).
   const Term& defaults() const { return defaults_; }
+  void note_outdated();
   // Gives the object a state that an operator has made. Throws what the object throws.
   static void replace_state(GenServer&, const Term& state);
   // Returns {Version, State} for a state that is to be imported, unless the class would lose a part
@@ -195,7 +196,7 @@ class ServerLayer {
     std::vector<TablePost> activation_posts;
     std::list<AfterSave> effects;
     bool must_save = false, deletes = false, stops = false;
-    bool is_delivery = false, has_no_handler = false;
+    bool is_delivery = false, has_no_handler = false, has_stepped = false;
   };
 
   Term current_state(GenServer&);

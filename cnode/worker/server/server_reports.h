@@ -101,6 +101,10 @@ struct SlowRequest {
 struct Crashed {
   Term reason;
 };
+// The running job is about to fail for a field of a later release (worker/child/later_fields.h).
+struct Outdated {
+  Term repeatable;  // the From of its call, or [] unless that can be repeated elsewhere
+};
 // The server is to end once everything is saved.
 struct StopAsked {
   Term reason;
@@ -111,7 +115,7 @@ struct Ending {};
 using Any = std::variant<Loaded, Activated, Step, Answered, DispatcherAnswered, FailIfOpen,
                          FailDeferred, RowsEdited, RowsErased, OwnRowsChanged, DefaultsChanged,
                          InnerCallsMade, InnerReply, EffectsAdded, CastBegun, CastDone,
-                         HandlerSuspended, SlowRequest, Crashed, StopAsked, Ending>;
+                         HandlerSuspended, SlowRequest, Crashed, Outdated, StopAsked, Ending>;
 
 }  // namespace server_report
 

@@ -18,13 +18,14 @@ groups() ->
     [{ring, [casts_keep_their_order, casts_without_waiting_keep_their_order,
              trades_are_published_after_their_save,
              an_operator_replaces_a_state, a_saved_message_may_lack_a_field,
-             a_refused_message_leaves_the_object, late_messages_are_a_backlog]},
+             a_refused_message_leaves_the_object, late_messages_are_a_backlog,
+             a_change_finds_the_class_that_knows_its_field]},
      {no_ring, [a_sandbox_delivers_in_both_directions, a_sandbox_has_the_clock,
                 a_fault_fails_only_its_test, a_unit_test_runs_a_class,
                 an_import_is_checked_by_its_class]}].
 
 init_per_suite(Config) ->
-    [{workers, cpp_workers:compile("test/ct/workers/engine_worker.cpp", [])} | Config].
+    [{workers, cpp_workers:compile("test/ct/workers/book_worker.cpp", [])} | Config].
 
 end_per_suite(_Config) -> ok.
 
@@ -117,6 +118,34 @@ late_messages_are_a_backlog(Config) ->
                             end end, true)
     end).
 
+%% The BEAM and one C node have the old class, and the other C node has the later one.
+a_change_finds_the_class_that_knows_its_field(Config) ->
+    Beam = proplists:get_value(member, Config),
+    Later = cpp_workers:compile("test/ct/workers/book_worker.cpp", ["-DLATER_RELEASE"]),
+    Members = lists:map(fun ring_cluster:node_name/1, ["a", "old", "new"]),
+    server_kit:supervise(Beam, [{name, mixed}, {on_demand, book}, {members, Members}]),
+    server_kit:c_node("old", ["a"], [mixed], [], Config),
+    New = server_kit:c_node("new", ["a"], [mixed], [], [{workers, Later} | Config]),
+    server_kit:await_owners(Beam, mixed, ["a", "new", "old"]),
+
+    Ids = lists:seq(1, 12),
+    Order = #{quantity => 9, desk => <<"north">>, fee => 5},
+    in(Beam, fun() ->
+        Record = {'$server', 1, 2, #{total => 0, seen => [], last => Order}, 0, #{}},
+        server_kit:import(mixed, Ids, Record),
+        [?assertEqual([8, 7, 6], [call(mixed, Id, fill) || _ <- [1, 2, 3]]) || Id <- Ids]
+    end),
+
+    ring_cluster:signal(New, "TERM"),
+    server_kit:await_owners(Beam, mixed, ["a", "old"]),
+    in(Beam, fun() ->
+        [?assertExit({{not_saved, <<"the change would lose the field `fee`", _/binary>>}, _},
+                     call(mixed, Id, fill)) || Id <- Ids],
+        [?assertEqual(ok, call(mixed, Id, {note, 1})) || Id <- Ids],
+        [?assertMatch(#{last := #{quantity := 6, fee := 5}},
+                      sys:get_state(supervisorring:whereis(mixed, Id))) || Id <- Ids]
+    end).
+
 %% Without a ring
 
 a_sandbox_delivers_in_both_directions(Config) ->
@@ -127,6 +156,8 @@ a_sandbox_delivers_in_both_directions(Config) ->
 
         supervisorring_sandbox:settle(),
         ?assertEqual([5], call(books, 3, seen)),
+        Seen = fun(Id, #{seen := Numbers}, All) -> All#{Id => Numbers} end,
+        ?assertMatch(#{3 := [5]}, supervisorring:fold_states(books, Seen, #{})),
         ok = supervisorring:terminate_child(books, 2),
         ?assertMatch({_, 1}, call(books, 2, index)),
         ?assertEqual([1, 2], call(books, 1, {fan_out, books, 4, 2}))

@@ -361,11 +361,11 @@ a_class_is_checked_before_its_first_server(Config) ->
     end).
 
 %% Such a server has no record to refuse, so its handoff gave it the initial state of the class.
-%% Only a load shows that a nested field is missing.
+%% Only a load shows that a value does not fit.
 an_unfit_class_takes_no_unsaved_server(Config) ->
     A = beam("a", []),
     {Saved, Unsaved} = {lists:seq(1, 20), lists:seq(21, 40)},
-    Source = lists:flatten(string:replace(?SERVER, "[]", "#{kept => 1, lacked => 2}")),
+    Source = lists:flatten(string:replace(?SERVER, "[]", "#{kept => 0.5}")),
     in(A, fun() -> dropin_kit:define(shallow, Source) end),
     server_kit:supervise(A, [{name, shallow}, {on_demand, shallow}]),
     [1] = in(A, fun() -> call_all(shallow, Saved, add) end),

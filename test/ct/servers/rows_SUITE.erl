@@ -178,7 +178,7 @@ near_limits(Sup) ->
     hd([Near || #{name := Name, near_limits := Near} <- All, Name =:= Sup]).
 
 bad_input_is_named(Config) ->
-    each(Config, lasting, fun(Id) ->
+    each(Config, [erlang, elixir], lasting, fun(Id) ->
         [?assertExit({{{supervisorring, Cause, {expected, _}}, _}, _}, rows(Id, [Operation]))
          || {Cause, Operation} <- [{{bad_row_key, 1.5}, {put, a, 1.5, x}},
                                    {{bad_row_key, 1 bsl 63}, {get, a, 1 bsl 63}},

@@ -4,12 +4,13 @@ groups:
   - name: supervisorring-backups
     rules:
       # Only the member that was asked knows of a backup, and only until it restarts. A new cluster
-      # has a day for its first one.
+      # has a day for its first one. If several clusters share a job and a namespace, add the label
+      # that tells them apart.
       - alert: NoRecentBackup
         expr: >
-          time() - max without (instance, pod)
+          time() - max by (job, namespace)
             (max_over_time(supervisorring_last_backup_timestamp_seconds[2d])) > 26 * 3600
-          and max without (instance, pod) (supervisorring_last_backup_timestamp_seconds offset 26h)
+          and max by (job, namespace) (supervisorring_last_backup_timestamp_seconds offset 26h)
         for: 1h
         annotations:
           summary: No backup has been completed for more than a day.

@@ -27,3 +27,13 @@ tests:
     alert_rule_test:
       - {eval_time: 33h, alertname: NoRecentBackup, exp_alerts: []}
       - {eval_time: 58h, alertname: NoRecentBackup, exp_alerts: *fires}
+
+  - name: a backup through one pod counts for all, whatever labels they have
+    interval: 5m
+    input_series:
+      - series: supervisorring_last_backup_timestamp_seconds{job="pods", node="a"}
+        values: 0x400
+      - series: supervisorring_last_backup_timestamp_seconds{job="pods", node="b"}
+        values: 0+300x400
+    alert_rule_test:
+      - {eval_time: 30h, alertname: NoRecentBackup, exp_alerts: []}

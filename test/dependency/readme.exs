@@ -7,12 +7,13 @@ import ExUnit.Assertions
 # Only `make demo` and `make test` are left out.
 [
   ["sh", "make demo" <> _],
+  ["text", _demo],
   ["elixir mix", dependency],
-  ["elixir config", config],
+  ["elixir", pages],
+  ["cpp", page_class],
+  ["sh", page_node],
   ["elixir", counters],
-  ["cpp", counter_class],
-  ["sh", counter_node],
-  ["elixir", pages]
+  ["elixir config", config]
 ] = Terminal.blocks("README.md")
 
 readme = File.read!(Path.join(__DIR__, "../../README.md"))
@@ -20,9 +21,6 @@ readme = File.read!(Path.join(__DIR__, "../../README.md"))
 [_, server, tree, call] = Regex.run(~r/(.*^end\n)\n(.*)^(Supervisorring.call.*)/ms, pages)
 
 # The guides continue with the README's Page.
-[["cpp", page_class], ["sh", page_node], _release, _c_node] =
-  Enum.take(Terminal.blocks("guides/cpp/cpp-workers.md"), -4)
-
 [["elixir config", production], ["sh", bootstrap], ["sh", release], ["sh", job]] =
   Terminal.blocks("guides/operate/deploying.md")
 
@@ -45,27 +43,14 @@ File.rm_rf!("lib/page.ex")
 
 dev1 = Terminal.open(iex)
 promised = &List.last(Regex.run(~r/# => (.*)/, &1))
-assert Terminal.type(dev1, counters) == promised.(counters)
-
-# A counter moves to the C node with its value, and comes back when that node leaves.
-[_, class_file] = Regex.run(~r/Save this as `([^`]+)`/, readme)
-File.write!(class_file, counter_class)
-cpp1 = Terminal.open(counter_node)
-Terminal.await(cpp1, "listens on")
-owner = ":supervisorring.find(Counters, :rain)"
-reads_21_on = &~s[#{owner} == :"#{&1}@127.0.0.1" and GenServer.call({:rain, #{owner}}, :get) == 21]
-Terminal.eventually(dev1, reads_21_on.("cpp1"))
-Terminal.run("_build/dev/lib/supervisorring/priv/ringnode leave --name cpp1@127.0.0.1")
-Terminal.await(cpp1, :exit)
-Terminal.eventually(dev1, reads_21_on.("dev1"))
-
 Terminal.run("make -C ../supervisorring install")
 
 # The servers, and the C node beside them
 assert Terminal.type(dev1, pages) == promised.(pages)
 increment_all = "Enum.uniq(for id <- 1..30, do: Supervisorring.call(Pages, id, :increment))"
 assert Terminal.type(dev1, increment_all) == "[1]"
-File.write!("page.cpp", page_class)
+[_, class_file] = Regex.run(~r/Save it as `([^`]+)`/, readme)
+File.write!(class_file, page_class)
 Terminal.await(Terminal.open(page_node), "listens on")
 
 Terminal.eventually(dev1, """
@@ -86,6 +71,8 @@ for move <- ~w(drain undrain) do
   Terminal.eventually(dev1, "Enum.all?(1..30, &(Supervisorring.call(Pages, &1, :get) == 0))")
 end
 
+assert Terminal.type(dev1, counters) == promised.(counters)
+
 # From here on, the server is a part of the application.
 File.write!("lib/page.ex", server)
 Terminal.edit(application, start, tree)
@@ -93,11 +80,7 @@ Terminal.edit(application, start, tree)
 # Unnamed nodes
 unnamed = Terminal.open("iex -S mix")
 assert Terminal.type(unnamed, call) == "1"
-
-# After a restart, the class replaced the reader's module, whose edits then did nothing.
 assert Terminal.type(unnamed, counters) == promised.(counters)
-initial_call = ":proc_lib.translate_initial_call(Process.whereis(:rain))"
-assert Terminal.type(unnamed, initial_call) == "{Counter, :init, 1}"
 assert Terminal.type(unnamed, classic) == ":nonode@nohost"
 Terminal.edit("test/my_app_test.exs", ~r/assert .*/, "assert 1 == #{call}")
 assert Terminal.run("mix test") =~ ~r/ 0 failures|Result: \d+ passed/

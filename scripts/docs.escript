@@ -26,7 +26,14 @@ make(Dir, Sources) ->
     end.
 
 changed_at(Source) ->
-    max(filelib:last_modified(Source), filelib:last_modified(escript:script_name())).
+    lists:max([filelib:last_modified(File)
+               || File <- [Source, escript:script_name() | pages(Source)]]).
+
+%% The page that documents what the source leaves undocumented.
+pages("erl/api/Elixir.Supervisorring.Server.erl") -> ["guides/reference/server.md"];
+pages("erl/api/Elixir.Supervisorring.erl") -> ["guides/reference/functions.md"];
+pages("erl/api/supervisorring.erl") -> ["guides/reference/functions.md"];
+pages(_Source) -> [].
 
 chunk(Dir, Source) ->
     filename:join([Dir, "chunks", filename:basename(Source, ".erl") ++ ".chunk"]).
@@ -45,14 +52,106 @@ rewrite(File, Source) ->
     {ok, Chunk} = file:read_file(File),
     {docs_v1, Line, Language, Format, OfModule, Meta, Entries} = binary_to_term(Chunk),
     Comments = erl_comment_scan:file(Source),
+    {ok, Forms} = epp_dodger:quick_parse_file(Source),
+    Exports = lists:append([Functions || {attribute, _, export, Functions} <- Forms]),
     Joined = [{Key, At, [signature(Pieces)], with_markup(Key, At, Doc, Comments), More}
-              || {Key, At, Pieces, Doc, More} <- Entries, not is_local(Key, Doc)],
+              || {Key, At, Pieces, Doc, More} <- Entries, not is_local(Key, Doc, Exports)],
     Docs = case lists:prefix("Elixir.", filename:basename(File)) of
                true -> for_elixir(Line, OfModule, Meta, Joined);
                false -> {docs_v1, Line, Language, Format, with_summary(OfModule), Meta,
                          [setelement(4, Entry, with_summary(element(4, Entry))) || Entry <- Joined]}
            end,
-    ok = file:write_file(File, term_to_binary(Docs)).
+    ok = file:write_file(File, term_to_binary(lists:foldl(fun with_page/2, Docs, pages(Source)))).
+
+%% An entry gets the section whose `###' heading names it, as in `call' or `tell/4'. The module gets
+%% what stands before the first of those sections.
+with_page(Page, {docs_v1, Line, Language, _Format, OfModule, Meta, Entries}) ->
+    {ok, Text} = file:read_file(Page),
+    [Introduction | Parts] = re:split(Text, "^(?:## .*\n\n)?### (.*)\n", [multiline]),
+    Sections = sections(Parts),
+    [_Title, OfPage] = string:split(Introduction, "\n"),
+    Filled = [{Key, At, Head, or_else(Doc, section(Key, Sections, Entries), Page, Language), More}
+              || {Key, At, Head, Doc, More} <- Entries],
+    Overview = or_else(none_if_empty(OfModule), OfPage, Page, Language),
+    {docs_v1, Line, Language, <<"text/markdown">>, Overview, Meta, Filled}.
+
+none_if_empty(Doc) when Doc =:= #{} -> none;
+none_if_empty(Doc) -> Doc.
+
+sections([Heading, Text | Rest]) ->
+    [{string:lexemes(Heading, ", "), hd(string:split(Text, "\n## "))} | sections(Rest)];
+sections([]) ->
+    [].
+
+%% `h' prints all arities of a function, so only the lowest one gets a section that they share.
+section({Kind, Name, Arity}, Sections, Entries) ->
+    Word = atom_to_binary(Name),
+    Named = fun(N) -> <<Word/binary, "/", (integer_to_binary(N))/binary>> end,
+    Find = fun(Each) -> [Text || {Words, Text} <- Sections, lists:member(Each, Words)] end,
+    Lowest = lists:min([N || {{K, Other, N}, _, _, _, _} <- Entries, {K, Other} =:= {Kind, Name}]),
+    case {Find(Named(Arity)), Find(Word)} of
+        {[Text], _} -> Text;
+        {[], [Text]} when Arity =:= Lowest -> Text;
+        {[], [_Shared]} -> <<"See `", (Named(Lowest))/binary, "`, which describes all forms.">>;
+        {[], []} -> none
+    end.
+
+or_else(none, none, _Page, _Language) ->
+    none;
+or_else(none, Section, Page, Language) ->
+    Parts = re:split(Section, "^(```.*?)^```\n", [multiline, dotall]),
+    Text = [for_shell(Part, Page, Language) || Part <- Parts],
+    #{<<"en">> => unicode:characters_to_binary([string:trim(Text), "\n"])};
+or_else(#{<<"en">> := Html} = Doc, _Section, _Page, _Language) when is_list(Html) ->
+    doc(Doc);
+or_else(MarkdownOrHidden, _Section, _Page, _Language) ->
+    MarkdownOrHidden.
+
+%% A shell follows no link and wraps no table. Erlang's shell has no use for examples in Elixir.
+for_shell(<<"```", _/binary>>, _Page, erlang) ->
+    [];
+for_shell(<<"```", Block/binary>>, _Page, elixir) ->
+    [_Tag, Code] = string:split(Block, "\n"),
+    re:replace(Code, "^(?=.)", "    ", [global, multiline, {return, binary}]);
+for_shell(Prose, Page, Language) ->
+    Linked = replace(Prose, "\\[([^][]*)\\]\\(([^)#]*)[^)]*\\)",
+                     fun([Title, File]) -> [Title, " (see ", resolve(File, Page), ")"] end),
+    Listed = replace(Linked, "(?m)^(\\|.*\n)\\|-.*\n((?:\\|.*\n)+)",
+                     fun([Head, Rows]) -> list(cells(Head), string:lexemes(Rows, "\n")) end),
+    case Language of
+        elixir -> Listed;
+        erlang -> replace(Listed, "`([^`]*)`", fun([Code]) -> ["`", in_erlang(Code), "`"] end)
+    end.
+
+resolve(<<>>, Page) -> Page;
+resolve(<<"../", File/binary>>, Page) -> resolve(File, filename:dirname(Page));
+resolve(File, Page) -> filename:join(filename:dirname(Page), File).
+
+cells(Row) -> [string:trim(Cell) || Cell <- string:lexemes(Row, "|\n")].
+
+%% A row becomes "- first (title: cell; ...): last".
+list([_ | Titles], Rows) ->
+    [begin
+         {Middle, [{_, Last}]} = lists:split(length(Cells) - 1, lists:zip(Titles, Cells)),
+         Notes = [[Title, ": ", Cell] || {Title, Cell} <- Middle, Cell =/= <<>>],
+         ["- ", First, [[" (", lists:join("; ", Notes), ")"] || Notes =/= []], ": ", Last, "\n"]
+     end || Row <- Rows, [First | Cells] <- [cells(Row)]].
+
+%% `{:ok, pid}' becomes `{ok, Pid}', and `wait: false' becomes `{wait, false}'.
+in_erlang(Code) ->
+    Paired = re:replace(Code, "^(\\w+): (.*)", "{:\\1, \\2}", [{return, binary}]),
+    IsTuple = binary:first(Paired) =:= ${,
+    replace(Paired, "(?<!\\w)(:?)([a-z]\\w*)",
+            fun([<<>>, Word]) when IsTuple, Word =/= <<"true">>, Word =/= <<"false">> ->
+                    string:titlecase(Word);
+               ([_Colon, Word]) ->
+                    Word
+            end).
+
+%% Replaces each match by what Fun returns for its groups. re:replace/4 does that from OTP 26 on.
+replace(Text, Pattern, Fun) ->
+    Parts = re:split(Text, Pattern, [group]),
+    iolist_to_binary([[Before, [Fun(Groups) || Groups =/= []]] || [Before | Groups] <- Parts]).
 
 %% ExDoc takes the first paragraph as the summary, and EDoc often leaves that text without a tag.
 with_summary(#{<<"en">> := Html}) ->
@@ -63,7 +162,8 @@ with_summary(NoneOrHidden) ->
     NoneOrHidden.
 
 %% EDoc gives an empty entry to each local function that has a spec, and ExDoc would list it.
-is_local({Kind, _Name, _Arity}, Doc) -> Kind =:= function andalso Doc =:= #{}.
+is_local({Kind, Name, Arity}, Doc, Exports) ->
+    Kind =:= function andalso Doc =:= #{} andalso not lists:member({Name, Arity}, Exports).
 
 %% EDoc flattens the comment after a callback or a type to plain text, so that comment is parsed
 %% again. The texts differ if the type comes from a header.
@@ -72,7 +172,7 @@ with_markup({Kind, _, _}, At, #{<<"en">> := Flat} = Doc, Comments) when Kind =/=
     hd([#{<<"en">> => Html} || Comment <- Next, Html <- [parse(Comment)],
                                letters(Html) =:= letters(Flat)] ++ [Doc]);
 with_markup(_Key, _At, Doc, _Comments) ->
-    Doc.
+    none_if_empty(Doc).
 
 parse({Line, _Column, _Indentation, Lines}) ->
     Text = lists:append([string:trim(Each, leading, "%") ++ "\n" || Each <- Lines]),

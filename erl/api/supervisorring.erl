@@ -6,6 +6,9 @@
 %%
 %% `{via, supervisorring, {Sup, Id}}' names a running child in `gen_server:call/2,3' and the like.
 %% Prefer {@link call/3}, which also waits during a handoff.
+%%
+%% Most entries come from guides/reference/functions.md, and are written for Elixir. Pass options as
+%% a list of pairs, and read `nil' as `undefined'.
 -module(supervisorring).
 
 -export([child_spec/1, start_link/1, start_link/3]).
@@ -53,16 +56,7 @@
                    rebalance => join | drain, persist => boolean(), on_demand => module(),
                    passivate_after => timeout(), max_active => pos_integer() | infinity,
                    handoff => start_first | stop_first, on_crash_loop => escalate | backoff}.
-%% OTP's flag map, and `members'. `max_children': so many are started on one member when it is asked
-%% to; those that come over from other members run all the same. `rebalance': when added children
-%% move, as soon as a member joins (the default), or only when theirs is drained, leaves or dies.
-%% `handoff => stop_first': a child that moves is terminated before its new instance starts. That is
-%% the default for a plain child without `migrate' or `save_state', and `start_first' for others.
-%% `on_crash_loop => backoff': the intensity is counted for each child, and one that exceeds it
-%% restarts with exponential backoff instead of ending the supervisor.
-%% `persist => false': it starts without children and checkpoints, unless another member runs it.
-%% `on_demand': a `supervisorring_server' or a C++ class, whose children start with their first
-%% request. They stop after `passivate_after' idle milliseconds, or beyond `max_active' on a member.
+%% OTP's flag map, and the supervisor options of guides/reference/functions.md.
 
 -type option() :: supervisorring_plain:option().
 %% An option of a supervisor without a module, as `Supervisorring' takes it.
@@ -128,44 +122,30 @@
 -define(EXEC_RETRIES, 3).
 -define(CALL_TIMEOUT_MS, 5000).
 
-%% @doc Returns the spec of a supervisor with these options, for a supervision tree. Only `name' is
-%% required.
 -spec child_spec([option()]) -> supervisor:child_spec().
 child_spec(Options) -> supervisorring_plain:child_spec(Options).
 
-%% @doc Starts a supervisor without a callback module on this member, linked to the caller. The
-%% results are those of {@link start_link/3}.
 -spec start_link([option()]) -> {ok, pid()} | ignore | {error, term()}.
 start_link(Options) -> supervisorring_plain:start_link(Options).
 
-%% @doc Starts the supervisor on this member, linked to the caller. `Module:init(Args)' returns its
-%% flags and children. The error is `no_program' on a client, and `{members_refused, Members,
-%% Nodes}' if the flags have `members' while legacy nodes run the supervisor. A client with
-%% `join: :connected' returns `ignore'.
+%% @doc Starts the supervisor whose flags and children `Module:init(Args)' returns. The results are
+%% those of `start_link/1'.
 -spec start_link({local, sup()}, module(), term()) -> {ok, pid()} | ignore | {error, term()}.
 start_link({local, Sup}, Module, Args) when is_atom(Sup), is_atom(Module) ->
     Start = fun() -> supervisorring_global:start_link(Sup, Module, Args) end,
     supervisorring_app:start_supervisor(Start).
 
-%% @doc Returns the member that owns the id, whether or not such a child exists. If the owner cannot
-%% take the child, it returns the member that runs it. Exits with `{{no_member_up, Members}, _}' if
-%% no eligible member is up.
 -spec find(sup(), id()) -> node().
 find(Sup, Id) -> supervisorring_lookup:find(Sup, Id).
 
-%% @doc The same as `exec(Sup, Id, Fun, 30000, 3)'.
 -spec exec(sup(), id(), fun(() -> term())) -> term().
 exec(Sup, Id, Fun) ->
     exec(Sup, Id, Fun, ?EXEC_TIMEOUT_MS).
 
-%% @doc The same as `exec(Sup, Id, Fun, Timeout, 3)'.
 -spec exec(sup(), id(), fun(() -> term()), timeout()) -> term().
 exec(Sup, Id, Fun, Timeout) ->
     exec(Sup, Id, Fun, Timeout, ?EXEC_RETRIES).
 
-%% @doc Runs `Fun' on the child's owner. It is repeated after a timeout, up to `Retries' attempts in
-%% all, and then the call exits with `ring_unable_to_exec_fun'. The errors are `{no_beam, Node}' for
-%% a C node, `{no_member_up, Members}', and `{minority, Up, Members}' without a quorum.
 -spec exec(sup(), id(), fun(() -> term()), timeout(), Retries :: non_neg_integer()) -> term().
 exec(Sup, Id, Fun, Timeout, Retries) when is_function(Fun, 0) ->
     Result = case supervisorring_member:runs(Sup) of
@@ -174,19 +154,10 @@ exec(Sup, Id, Fun, Timeout, Retries) when is_function(Fun, 0) ->
              end,
     supervisorring_hints:after_exec(Sup, Id, Result).
 
-%% @doc The same as `call(Sup, Id, Request, 5000)'.
 -spec call(sup(), id(), Request :: term()) -> Reply :: term().
 call(Sup, Id, Request) ->
     call(Sup, Id, Request, ?CALL_TIMEOUT_MS).
 
-%% @doc Calls the child on any node, like `gen_server:call/3' and at most once. It waits while the
-%% child starts, restarts or is handed off, and exits with `{noproc, _}' if the child does not
-%% exist. In an outage, the options in the exit have `{unavailable, CauseAndRemedy}'.
-%%
-%% A child on demand is activated, and the call is repeated until `timeout' and counts once. With
-%% `{consistent, true}' it is confirmed by the store even if it changes nothing. Calls with the same
-%% `idempotency_key' count once within `keep_key' milliseconds, by default ten minutes. `meta' is a
-%% map that the call carries in place of {@link meta/0}.
 -spec call(sup(), id(), Request :: term(), timeout() | [supervisorring_on_demand:option()]) ->
           Reply :: term().
 call(Sup, Id, Request, Timeout)
@@ -218,30 +189,16 @@ call_on_ring(Sup, Id, Request, Options) ->
 -spec call_outcomes(sup(), supervisorring_outcomes:report()) -> ok.
 call_outcomes(Sup, Report) -> supervisorring_member:request(call_outcomes, [Sup, Report]).
 
-%% @doc Folds over the ids of the children that have a saved state. If children are deleted
-%% meanwhile, another one may come twice.
+%% @doc Folds over the ids of the saved states. See {@link 'Elixir.Supervisorring':stored_ids/1}.
 -spec fold_stored(sup(), fun((id(), Acc) -> Acc), Acc) -> Acc.
 fold_stored(Sup, Fun, Acc) -> supervisorring_stored:fold_ids(Sup, Fun, Acc).
 
-%% @doc Folds over the saved states in constant memory and in no particular order, and activates no
-%% server. If this node has the servers' module, its `upgrade/2' converts older versions, and
-%% otherwise they come as they were saved. The states are not from one instant.
-%%
-%% On a member, it also reads a supervisor that nobody runs. It exits if a state is damaged, or the
-%% store stays unavailable.
+%% @doc Folds over the saved states. See {@link 'Elixir.Supervisorring':stored/1}.
 -spec fold_states(sup(), fun((id(), State :: term(), Acc) -> Acc), Acc) -> Acc.
 fold_states(Sup, Fun, Acc) -> supervisorring_stored:fold(Sup, Fun, Acc).
 
-%% @doc Writes `{Id, State}' pairs into a backup file, which `ringnode restore' loads in bulk, and
-%% returns their number. It needs no ring, and constant memory. `States' is a list, whose tail may
-%% be a fun that returns the rest.
-%%
-%% The options `name' and `on_demand' are those of the supervisor. Each state is saved as that
-%% module would save it, with its `dump/1' and its version. The optional `progress' is called with
-%% the count so far, at least once in 1,000 states.
-%%
-%% Bad input raises `{supervisorring, What, Why}', as for a duplicate id or a state beyond 1 MiB.
-%% The file at `Path' is replaced only by a complete one.
+%% @doc Writes `{Id, State}' pairs into a backup file. `States' is a list, whose tail may be a fun
+%% that returns the rest. See {@link 'Elixir.Supervisorring':write_backup/3}.
 -spec write_backup(States :: supervisorring_import:source(), Path :: file:filename_all(),
                    [supervisorring_import:option()]) -> non_neg_integer().
 write_backup(States, Path, Options) -> supervisorring_import:write(States, Path, Options).
@@ -255,15 +212,9 @@ states_page(Sup, Cursor) -> supervisorring_lookup:ask_store(states_page, [Sup, C
 -spec stored_page(sup(), Cursor :: term()) -> {ok, [id()], Next :: term()} | {error, term()}.
 stored_page(Sup, Cursor) -> supervisorring_lookup:ask_store(stored_page, [Sup, Cursor]).
 
-%% @doc Sends a cast to the child on any node, at most once. It is held while the child starts or is
-%% handed off.
-%%
-%% It activates a server on demand, and waits until the child's node has the cast.
 -spec cast(sup(), id(), Request :: term()) -> ok.
 cast(Sup, Id, Request) -> cast(Sup, Id, Request, []).
 
-%% @doc Sends a cast with options. With `{wait, false}' it returns at once, as `gen_server:cast/2'
-%% does. One caller's casts and calls to the child keep their order. `meta' is as for a call.
 -spec cast(sup(), id(), Request :: term(), [{wait, boolean()} | {meta, map()}]) -> ok.
 cast(Sup, Id, Request, Given) ->
     Options = supervisorring_options:check(Given, #{wait => boolean, meta => map}),
@@ -290,13 +241,9 @@ note_callers({Sup, _Id} = Name, {'$gen_cast', Request}) ->
 note_callers(_Name, _Message) ->
     ok.
 
-%% @doc Returns the map that this process adds to its requests to servers on demand. In a callback
-%% of such a server, that is the map which its own request has carried.
 -spec meta() -> map().
 meta() -> supervisorring_meta:get().
 
-%% @doc Replaces the map of {@link meta/0}, in a callback until its request has been handled. It can
-%% have 4,096 bytes in the external format, and the library does not look into it.
 -spec put_meta(map()) -> ok.
 put_meta(Map) -> supervisorring_meta:put(Map).
 
@@ -306,19 +253,13 @@ put_meta(Map) -> supervisorring_meta:put(Map).
 fold(Sup, Id, Request, Fun, Acc) ->
     fold(Sup, Id, Request, Fun, Acc, []).
 
-%% @doc The same with options. `timeout' is the longest wait for one value, by default 5 seconds.
-%% `window' is how many bytes the child may be ahead, by default 8 MiB. Exits with `{Reason, _}' if
-%% the stream fails. An exception in the function cancels the stream.
+%% @doc Like `fold/5', with the options of {@link 'Elixir.Supervisorring':stream/3}. An exception in
+%% the function cancels the stream.
 -spec fold(sup(), id(), Request :: atom() | tuple(), fun((Value :: term(), Acc) -> Acc), Acc,
            [supervisorring_stream:option()]) -> Acc.
 fold(Sup, Id, Request, Fun, Acc, Options) ->
     supervisorring_stream:fold(Sup, Id, Request, Fun, Acc, Options).
 
-%% @doc Starts a dynamic child on its owner and persists its spec. The errors include
-%% `{already_started, Pid}', `max_children', `{no_member_up, Members}', `not_replicated' (retry the
-%% call), and `{cannot_match_handler, Id}' if the supervisor has handlers and none matches.
-%%
-%% A supervisor with servers on demand takes no other children, and returns the error `on_demand'.
 -spec start_child(sup(), child_spec()) ->
           {ok, pid()} | {term(), pid()} | {term(), pid(), Info :: term()} | {error, term()}.
 start_child(Sup, Given) ->
@@ -332,18 +273,10 @@ start_child(Sup, Given) ->
         _ -> supervisorring_places:changed({Sup, supervisorring_specs:id(Spec)}, Result)
     end.
 
-%% @doc Returns the pid of the child with the spec's id, and starts it first unless it runs. A
-%% terminated child restarts by the spec that it had. The errors are those of {@link start_child/2},
-%% and `restarting' for a child in backoff or quarantine.
 -spec ensure_started(sup(), child_spec()) -> {ok, pid()} | {error, term()}.
 ensure_started(Sup, Given) ->
     supervisorring_ensure:started(Sup, supervisorring_specs:complete(Given)).
 
-%% @doc Terminates the child and deletes it with its checkpoints. The error is `not_found' if there
-%% is no such child. The removal is completed even if the caller dies, so a child can remove itself.
-%%
-%% A server on demand loses its saved state and timers, also while it is passivated. If its own
-%% callback calls this, that happens when the callback returns.
 -spec remove_child(sup(), id()) -> ok | {error, term()}.
 remove_child(Sup, Id) ->
     supervisorring_ensure:removed(Sup, Id).
@@ -353,7 +286,6 @@ remove_child(Sup, Id) ->
 carry_out_removal(Sup, Id) ->
     supervisorring_ensure:carry_out_removal(Sup, Id).
 
-%% @doc Starts the children concurrently, and returns the results in the order of the specs.
 -spec start_children(sup(), [child_spec()]) -> [term()].
 start_children(Sup, Specs) ->
     Shares = maps:groups_from_list(fun({N, _Spec}) -> N rem ?STARTERS end, lists:enumerate(Specs)),
@@ -368,8 +300,6 @@ start_children(Sup, Specs) ->
                end || {_, Monitor} <- Starters],
     [Answer || {_, Answer} <- lists:keysort(1, lists:append(Started))].
 
-%% @doc Copies the dynamic children of the supervisor's handlers into the built-in list, so that the
-%% handlers can be removed. Returns their number.
 -spec copy_list(sup()) -> {ok, non_neg_integer()} | {error, term()}.
 copy_list(Sup) ->
     change(copy_list, [Sup]).
@@ -382,11 +312,6 @@ definition(Sup) ->
         _ -> undefined
     end.
 
-%% @doc Terminates the child. It stays defined, so a change of membership starts it again unless it
-%% is deleted.
-%%
-%% A server on demand keeps its saved state, and the next request activates it again. If its own
-%% callback calls this, it is passivated after that callback.
 -spec terminate_child(sup(), id()) -> ok | {error, term()}.
 terminate_child(Sup, Id) ->
     case supervisorring_context:passivate_if_own({Sup, Id}) orelse
@@ -396,7 +321,6 @@ terminate_child(Sup, Id) ->
         Sandbox -> supervisorring_sandbox_owner:terminate_server({Sup, Id}, Sandbox)
     end.
 
-%% @doc Deletes a terminated child and its checkpoints on all members.
 -spec delete_child(sup(), id()) -> ok | {error, term()} | term().
 delete_child(Sup, Id) ->
     case supervisorring_member:runs(Sup) of
@@ -404,42 +328,27 @@ delete_child(Sup, Id) ->
         false -> supervisorring_client:change(delete_child, [Sup, Id])
     end.
 
-%% @doc Restarts a child that is terminated, in backoff or quarantined. While no member can own it,
-%% this only ends its quarantine, and returns `{ok, undefined}'.
 -spec restart_child(sup(), id()) -> {ok, pid() | undefined} | {error, term()}.
 restart_child(Sup, Id) ->
     supervisorring_places:changed({Sup, Id}, change(restart_child, [Sup, Id])).
 
-%% @doc Returns the child's last checkpoint, or the default if it has none. Call it in `init/1'.
-%%
-%% A server on demand gets its saved state in `activate/2' instead.
 -spec restored(Default :: term()) -> State :: term().
 restored(Default) ->
     supervisorring_checkpoint:restored([], Default).
 
-%% @doc Returns the last checkpoint of this part of the state, or the default.
 -spec restored(Part :: atom(), Default :: term()) -> State :: term().
 restored(Part, Default) when is_atom(Part) ->
     supervisorring_checkpoint:restored(Part, Default).
 
-%% @doc Saves the calling child's state, and returns `ok' when the store has it. The errors
-%% `superseded' (another instance has replaced this one) and `no_quorum' mean that nothing was
-%% written. After `not_replicated' the outcome is unknown.
-%%
-%% In a server on demand it does nothing and warns, since the returned state is saved. Use
-%% `after_save/1' for what has to follow that.
 -spec checkpoint(State :: term()) -> ok | {error, supervisorring_checkpoint:error()}.
 checkpoint(State) ->
     supervisorring_checkpoint:save([], State).
 
-%% @doc Saves one part of the state, so that a large state need not be sent whole.
 -spec checkpoint(Part :: atom(), State :: term()) ->
           ok | {error, supervisorring_checkpoint:error()}.
 checkpoint(Part, State) when is_atom(Part) ->
     supervisorring_checkpoint:save(Part, State).
 
-%% @doc Returns the calling instance's fencing token, a 64-bit integer above those of earlier
-%% instances. Under `keep_all', each side of a partition issues its own.
 -spec epoch() -> supervisorring_checkpoint:epoch().
 epoch() ->
     supervisorring_checkpoint:epoch().
@@ -448,48 +357,31 @@ epoch() ->
 -spec is_handoff() -> boolean().
 is_handoff() -> supervisorring_checkpoint:is_handoff().
 
-%% @doc Lists the children of all members that are up. A pinned child that waits for its node has
-%% the pid `undefined'.
-%%
-%% Of servers on demand, it lists only the active ones.
 -spec which_children(sup()) ->
           [{id(), pid() | undefined | restarting, worker | supervisor, [module()] | dynamic}].
 which_children(Sup) ->
     ask(which_children, [Sup]).
 
-%% @doc Counts the children of all members that are up.
-%%
-%% Of servers on demand, it counts only the active ones.
 -spec count_children(sup()) -> counts().
 count_children(Sup) ->
     ask(count_children, [Sup]).
 
-%% @doc Returns this member's health, and its view of the members, the children and the handoffs.
 -spec status() -> term().
 status() ->
     ask(status, []).
 
-%% @doc Explains the child's placement. Returns an error if the id cannot be hashed.
 -spec explain(sup(), id()) -> explained() | {error, Text :: binary()}.
 explain(Sup, Id) ->
     ask(explain, [Sup, Id]).
 
-%% @doc Returns which children would move if these members joined or left. It changes nothing.
 -spec plan([{with | without, node()}]) -> plan() | {error, Text :: binary()}.
 plan(Changes) ->
     ask(plan, [Changes]).
 
-%% @doc The same as `leave([])'.
 -spec leave() -> ok | {error, not_replicated | {not_handed_off, pos_integer()}}.
 leave() ->
     leave([]).
 
-%% @doc Leaves the ring gracefully, and returns when the children are handed off. The BEAM keeps
-%% running. `forget' (or `true') leaves permanently, and deletes this node's stored children and
-%% states once a member that stays has them. `{timeout_ms, N}' overrides `leave_timeout_ms'. After
-%% `not_replicated' the node has left, but no member that stays had copied its checkpoints in time,
-%% so its data directory is still needed. After `{not_handed_off, Count}' it has left too, and so
-%% many children start again elsewhere without a handoff.
 -spec leave([forget | {timeout_ms, non_neg_integer()}] | boolean()) ->
           ok | {error, not_replicated | {not_handed_off, pos_integer()}}.
 leave(true) -> leave([forget]);
@@ -499,21 +391,14 @@ leave(Given) ->
     HandOverMs = proplists:get_value(timeout_ms, Options, supervisorring_config:leave_timeout_ms()),
     supervisorring_gate:leave_ring(lists:member(forget, Options), HandOverMs).
 
-%% @doc The same as `drain([])'.
 -spec drain() -> ok | {error, term()}.
 drain() ->
     drain([]).
 
-%% @doc Hands off all children of this member, or of `{node, Node}'. It stays up and gets no
-%% children until `undrain' or a restart. `{rate, N}' limits the handoffs per second. The errors are
-%% `{legacy_members, Nodes}', `{not_heard_yet, Nodes}', `{only_owner, Sups}', `no_other_member' and
-%% `not_up'.
 -spec drain([{rate, pos_integer()} | {node, node()}]) -> ok | {error, term()}.
 drain(Options) ->
     supervisorring_member:operate(drain, Options).
 
-%% @doc Founds a cluster with this member and those connected to it, unless they know of one. A
-%% release with the embedded store returns an error until `data_dir' is set.
 -spec bootstrap() -> ok | {error, Text :: binary()}.
 bootstrap() ->
     case cluster(bootstrap) of
@@ -521,33 +406,26 @@ bootstrap() ->
         _OkOrAlreadyFounded -> ok
     end.
 
-%% @doc The same as `undrain([])'.
 -spec undrain() -> ok.
 undrain() ->
     undrain([]).
 
-%% @doc Lets this member, or `{node, Node}', own children again after a drain or a cordon.
 -spec undrain([{node, node()}]) -> ok.
 undrain(Options) ->
     supervisorring_member:operate(undrain, Options).
 
-%% @doc The same as `cordon([])'.
 -spec cordon() -> ok | {error, term()}.
 cordon() ->
     cordon([]).
 
-%% @doc Has this member, or `{node, Node}', keep its children and get no new ones, until `uncordon'
-%% or a restart. The errors are those of {@link drain/1}, and `older_members'.
 -spec cordon([{node, node()}]) -> ok | {error, term()}.
 cordon(Options) ->
     supervisorring_member:operate(cordon, Options).
 
-%% @doc The same as `undrain([])'.
 -spec uncordon() -> ok.
 uncordon() ->
     uncordon([]).
 
-%% @doc The same as `undrain(Options)'.
 -spec uncordon([{node, node()}]) -> ok.
 uncordon(Options) ->
     undrain(Options).
@@ -561,9 +439,6 @@ whereis_name({Sup, _Id} = Name) ->
     end;
 whereis_name(Other) -> supervisorring_hints:bad_name(Other).
 
-%% @doc Returns the pid of the child, on any node, or `undefined' if it does not run.
-%%
-%% It does not activate a server on demand.
 -spec whereis(sup(), id()) -> pid() | undefined.
 whereis(Sup, Id) ->
     case supervisorring_test_scope:sandbox(Sup) of

@@ -144,25 +144,18 @@ defmodule DocumentsTest do
     test("#{page} runs", %{dir: dir}, do: unquote(page) |> blocks(@beam) |> run(dir) |> report())
   end
 
-  # Each starts from what the module's documentation assumes.
-  test "the examples of `h Supervisorring` run", %{dir: dir} do
-    [counter | _] = blocks("guides/supervise/children.md", ["elixir"])
-    [module] = Regex.run(~r/defmodule.*?^end$/ms, counter.code)
+  # They build on each other, and the test of that page runs them in order.
+  test "the examples of `h Supervisorring` are those of its page" do
     {:docs_v1, _, _, _, of_module, _, entries} = Code.fetch_docs(Supervisorring)
 
     examples =
       for %{"en" => doc} <- [of_module | Enum.map(entries, &elem(&1, 3))],
-          [example] <- Regex.scan(~r/(?:^    .*\n)+/m, doc) do
-        """
-        {:ok, top} = Supervisorring.start_link(name: Counters, persist: false)
-        {:ok, _pid} = Supervisorring.start_child(Counters, {Counter, id: 42})
-        #{example}Supervisor.stop(top)
-        """
-      end
+          [example] <- Regex.scan(~r/^    .*\n(?:\n*    .*\n)*/m, doc),
+          do: String.replace(example, ~r/^    /m, "")
 
     assert length(examples) > 10
-    blocks = for code <- [module | examples], do: %{counter | file: "help", code: code}
-    blocks |> run(dir) |> report()
+    page = "guides/reference/functions.md"
+    assert Enum.uniq(examples) -- Enum.map(blocks(page, @beam ++ @cpp), & &1.code) == []
   end
 
   # On a BEAM that is a ring of one, in a directory of its own. To a page it is dev1@127.0.0.1.

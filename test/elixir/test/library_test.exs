@@ -56,7 +56,7 @@ defmodule LibraryTest do
   test "IEx explains functions, types and callbacks" do
     {:ok, _} = Application.ensure_all_started(:iex)
     help = &capture_io(fn -> Code.eval_string("import IEx.Helpers; " <> &1) end)
-    assert help.("h Supervisorring.start_child") =~ ~r/:already_present.*id: 43/s
+    assert help.("h Supervisorring.start_child") =~ ~r/id: :door.*:already_present/s
     assert help.("t Supervisorring.on_start_child") =~ "The result of"
     assert help.("b Supervisorring.Child.migrate") =~ "Copies the state"
     assert help.("h Supervisorring.call/3") =~ ~r/def call\(sup, id, request\).*counts once/s

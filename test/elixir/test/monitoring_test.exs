@@ -5,10 +5,12 @@ defmodule MonitoringTest do
   @root Path.expand("../../..", __DIR__)
   @runbook "guides/operate/runbook.md"
 
-  test "the runbook has a section for each alert, and for no other" do
+  test "the runbook has a row for each alert, and for no other" do
     alerts = names("priv/monitoring/alerts.yml", ~r/- alert: (\w+)/)
     assert "NotServing" in alerts
-    assert names(@runbook, ~r/^### (\w+)$/m) == alerts
+    cells = names(@runbook, ~r/^\| [^|]*\|([^|\n]*)\|[^|\n]*\|$/m)
+    listed = for cell <- cells, [_, alert] <- Regex.scan(~r/`([A-Z]\w+)`/, cell), do: alert
+    assert Enum.sort(listed) == alerts
   end
 
   test "the runbook lists each cause of the verdict" do

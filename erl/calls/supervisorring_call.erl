@@ -564,10 +564,12 @@ send_to(Pid, #request{sup = Sup, id = Id, what = {call, Message}} = Request, Lea
         {reply, Reply} -> Reply;
         {gone, Pid, Why} -> confirm_undelivered(Pid, Why, Request), again(Request)
     end;
-send_to(Pid, #request{sup = Sup, what = {_, Message}}, Leave) ->
+%% The caller's next request may take another way, such as an old instance that passes it on. The
+%% answer of the gate beside the process shows that the cast has arrived.
+send_to(Pid, #request{sup = Sup, id = Id, what = {_, Message}}, Leave) ->
     gen_server:cast(Pid, supervisorring_meta:cast_for(Sup, Pid, Message)),
     Leave(),
-    ok.
+    supervisorring_held_casts:taken_by({Sup, Id}, node(Pid)).
 
 %% A cast to a child that does not run waits at its owner, behind those that wait there.
 wait_at_owner(false, _Message, _Request) ->

@@ -14,6 +14,7 @@ suite() -> [{timetrap, {seconds, 60}}].
 
 all() ->
     [a_client_casts_to_a_child_that_restarts, a_call_follows_its_cast_when_a_move_begins,
+     a_call_by_the_old_instance_follows_its_cast,
      the_owner_changes_while_the_child_is_down, the_owner_changes_twice,
      the_child_crashes_in_its_handoff, held_casts_outlive_their_caller_and_their_owner,
      a_cpp_client_casts_to_a_child_that_restarts, a_cpp_client_casts_during_a_passivation].
@@ -57,6 +58,27 @@ a_call_follows_its_cast_when_a_move_begins(_Config) ->
         ok = sys:resume(supervisorring_places),
         eventually(fun() -> node(supervisorring:whereis(listed, Id)) end, node(), ?MS),
         ?assertEqual([first], Lines())
+    end).
+
+%% The cast was still on its way to the BEAM when the call arrived there through the instance that
+%% the client had cached. `Old' passes calls on, as an instance on a C node does after its handoff.
+a_call_by_the_old_instance_follows_its_cast(_Config) ->
+    [#{node := Member} = Beam] = shortcut_kit:ring(["a"]),
+    Child = in(Beam, fun() -> start_journal(1) end),
+    Old = in(ring_cluster:start_client("old", [Member]), fun() ->
+        true = net_kernel:connect_node(Member),
+        spawn(fun() -> receive Call -> Child ! Call, timer:sleep(infinity) end end)
+    end),
+
+    in(ring_cluster:start_client("far", [Member], ["-epmd_module", "slow_wire"]), fun() ->
+        ?assertEqual(Child, supervisorring:whereis(listed, 1)),
+        supervisorring_places:changed({listed, 1}, ok),
+        supervisorring_places:learn({listed, 1}, {pid, Old}),
+        eventually(fun() -> supervisorring_places:pid({listed, 1}) end, Old, ?MS),
+
+        slow_wire:set_round_trips([{Member, 400}]),
+        supervisorring:cast(listed, 1, first, [{wait, false}]),
+        ?assertEqual([first], supervisorring:call(listed, 1, lines, ?MS))
     end).
 
 %% A cast waited at the old owner, and the caller's next request went straight to the new one.

@@ -15,7 +15,8 @@
 -export([start_unnamed/1]).
 -export([start_beam/1, start_beam/2, start_legacy/1, start_legacy/2, start_legacy/3, start_dropin/2,
          start_dropin/3,
-         start_application/2, start_client/2, configure/1, stop_beam/1, in/2, in/3]).
+         start_application/2, start_client/2, start_client/3, configure/1, stop_beam/1,
+         in/2, in/3]).
 -export([program_pid/0, is_ready/0, legacy_modules/1, outcome/1]).
 -export([root/0, dir/0, executable/0, node_name/1, cookie_file/0, data_dir/1,
          children_file/0, erl/1]).
@@ -317,8 +318,11 @@ start_application(#{node := Node} = Beam, Env) ->
 
 %% A BEAM node that is a client of these members.
 -spec start_client(string(), Members :: [node()]) -> beam().
-start_client(Name, Members) ->
-    Beam = start_beam(Name),
+start_client(Name, Members) -> start_client(Name, Members, []).
+
+-spec start_client(string(), [node()], Args :: [string()]) -> beam().
+start_client(Name, Members, Args) ->
+    Beam = start_beam(Name, Args),
     in(Beam, fun() ->
         configure(#{members => Members}),
         {ok, _} = application:ensure_all_started(supervisorring)

@@ -13,6 +13,7 @@
 -define(POINTS_PER_NODE, 300).
 
 -opaque ring() :: tuple().
+%% A hash ring, which only `node_for_key/2' reads.
 
 %% @doc The ring of these nodes: a list, or any other enumerable of Elixir.
 -spec ring_for_nodes([node()] | map()) -> ring().

@@ -32,15 +32,9 @@ class ChildCall final : public RetriedCall {
   }
 
  private:
-  struct Ended {
-    Term pid, reason;
-  };
-
   SupervisorState* supervisor() const { return supervisors_.find(arguments_[0]); }
 
   void attempt(ProcessContext& context) override {
-    if (const auto ended = std::exchange(undecided_, std::nullopt))
-      return ask_holder(context, *ended);
     if (std::exchange(is_first_attempt_, false) && call_as_before(context)) return;
     context.erpc(context.node_name(), atom("supervisorring"), atom("place"),
                  {arguments_[0], arguments_[1]}, left(context),
@@ -125,25 +119,12 @@ class ChildCall final : public RetriedCall {
   void call(ProcessContext& context, const Term& pid) {
     called_ = pid;
     context.call(pid, arguments_[2], {left(context)},
-                 [this, pid](ProcessContext& own, const CallResult& result) {
+                 [this](ProcessContext& own, const CallResult& result) {
                    if (result.ok) return pass_on(own, result);
                    if (SupervisorState* const sup = supervisor())
                      sup->called_children.erase(arguments_[1]);
                    if (mutated(Mutation::repeat_call)) return again(own);
-                   if (!reads_as_undelivered(result.value)) return fail(own, result.value);
-                   ask_holder(own, {pid, result.value});
-                 });
-  }
-
-  // If the holder has left or is an older member, the reason is taken at its word.
-  void ask_holder(ProcessContext& context, const Ended& ended) {
-    const Term node = ended.pid.node();
-    if (node != context.node_name() && !context.is_connected(node)) return again(context);
-    context.erpc(node, atom("supervisorring"), atom("may_repeat"), {arguments_[0], ended.pid},
-                 left(context), [this, ended](ProcessContext& own, const CallResult& answer) {
-                   if (answer.value.is_atom("false")) return fail(own, ended.reason);
-                   if (answer.value.is_atom("not_yet")) undecided_ = ended;
-                   again(own);
+                   repeat_if_undelivered(own, result.value);
                  });
   }
 
@@ -159,7 +140,6 @@ class ChildCall final : public RetriedCall {
   OwnerResolver& resolver_;
   bool is_first_attempt_ = true;
   Duration last_sign_{};  // when there was last a reason to expect the child, as elapsed() counts
-  std::optional<Ended> undecided_;  // its supervisor has yet to hear of the exit
 };
 
 struct CallParts {

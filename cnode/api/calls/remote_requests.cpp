@@ -113,19 +113,15 @@ class AtHost : public RetriedCall {
   bool has_guessed_ = false;
 };
 
-// A call to a server on demand goes straight to its process, or is relayed by its owner. Any other
-// is made by the host.
+// A call to a server on demand goes straight to its process, or is relayed by its owner. A plain
+// child is called directly if it needs no ticket, and otherwise by the host.
 class RemoteCall final : public AtHost {
  public:
   using AtHost::AtHost;
 
  private:
   void attempt_at_host(ProcessContext& context) override {
-    if (!host_.is_on_demand) {
-      if (settings_.needs_server()) return fail(context, atom("not_on_demand"));
-      const Term timeout = integer(left(context) / std::chrono::milliseconds(1));
-      return ask_once(context, "call", {supervisor(), id(), message(), timeout});
-    }
+    if (!host_.is_on_demand) return attempt_plain(context);
     if (!request_) request_.emplace(context, message(), settings_);
     if (const auto refusal = request_->refusal(supervisor(), id())) return fail(context, *refusal);
     const auto place = remote_.place(child());
@@ -133,6 +129,44 @@ class RemoteCall final : public AtHost {
       call(context, place->pid);
     else if (const auto owner = guess_owner(context)) relay(context, *owner);
     else find_and_call(context);
+  }
+
+  // After any failure, the host makes the call, since it knows whether to wait for the child.
+  void attempt_plain(ProcessContext& context) {
+    if (settings_.needs_server()) return fail(context, atom("not_on_demand"));
+    if (std::exchange(has_tried_directly_, true) || remote_.is_behind_gate(child()))
+      return call_by_host(context);
+    // A call to a member that hangs could not be repeated.
+    const auto place = remote_.place(child());
+    if (place && !place->needs_ticket && remote_.is_known_up(place->pid.node(), context.time().now))
+      return call_plain(context, place->pid);
+
+    ask(context, "place", {supervisor(), id()}, patience(context),
+        [this](ProcessContext& own, const CallResult& answer) {
+          if (!answer.ok) return try_other_host(own);
+          if (answer.value.is_tagged("pid", 2)) return call_plain(own, answer.value[1]);
+          if (answer.value.is_tagged("gate", 2)) remote_.learn_gate(child(), answer.value[1]);
+          call_by_host(own);
+        });
+  }
+
+  void call_by_host(ProcessContext& context) {
+    const Term timeout = integer(left(context) / std::chrono::milliseconds(1));
+    ask_once(context, "call", {supervisor(), id(), message(), timeout});
+  }
+
+  void call_plain(ProcessContext& context, const Term& pid) {
+    if (!context.is_connected(pid.node())) return call_by_host(context);
+    called_ = pid;
+    remote_.learn_place(child(), {.pid = pid, .needs_ticket = false});
+    context.call(pid, message(), {left(context)}, [this](auto& own, const CallResult& answer) {
+      if (!answer.ok) {
+        remote_.drop_place(child());
+        return repeat_if_undelivered(own, answer.value);
+      }
+      remote_.note_reply(called_.node(), own.time().now);
+      finish(own, answer.value);
+    });
   }
 
   void relay(ProcessContext& context, const Term& owner) {
@@ -215,6 +249,7 @@ class RemoteCall final : public AtHost {
   std::optional<GateTicket> ticket_;
   Term member_;  // The last attempt went there.
   bool was_silent_ = false;
+  bool has_tried_directly_ = false;
 };
 
 class RemoteCast final : public AtHost {

@@ -102,8 +102,15 @@ std::optional<RemoteSupervisors::Place> RemoteSupervisors::place(const Term& chi
 }
 
 void RemoteSupervisors::drop_places_on(const Term& node) {
-  if (nodes_with_places_.erase(node) > 0)
-    std::erase_if(places_, [&](const auto& each) { return each.second.pid.node() == node; });
+  if (nodes_with_places_.erase(node) == 0) return;
+  std::erase_if(places_, [&](const auto& each) { return each.second.pid.node() == node; });
+  std::erase_if(gates_, [&](const auto& each) { return each.second == node; });
+}
+
+void RemoteSupervisors::learn_gate(const Term& child, const Term& node) {
+  if (gates_.size() >= kMostRemotePlaces) gates_.clear();
+  nodes_with_places_.insert(node);
+  gates_.insert_or_assign(child, node);
 }
 
 void RemoteSupervisors::learn_place(const Term& child, Place place) {

@@ -57,6 +57,9 @@ class RemoteSupervisors {
   void learn_place(const Term& child, Place);
   void drop_place(const Term& child) { places_.erase(child); }
   void drop_places_on(const Term& node);
+  // A plain child that has been found on that BEAM is called by a host, until the BEAM leaves.
+  bool is_behind_gate(const Term& child) const { return gates_.contains(child); }
+  void learn_gate(const Term& child, const Term& node);
 
  private:
   class Search;
@@ -73,6 +76,7 @@ class RemoteSupervisors {
   OwnerGuesses owners_;
   std::unordered_map<Term, Instant> replied_at_;  // by node
   std::unordered_map<Term, Place> places_;
+  std::unordered_map<Term, Term> gates_;  // by child
   std::unordered_set<Term> nodes_with_places_;
 };
 

@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <variant>
 #include <vector>
 
 #include "api/calls/call_outcomes.h"
+#include "otp/node/ambiguous_exits.h"
 #include "otp/node/node.h"
 #include "otp/supervisor/lost_child.h"
 
@@ -32,8 +34,10 @@ class RetriedCall : public Process {
     attempt(context);
   }
   void handle_message(ProcessContext& context, const Term&) final {
-    if (fault_.is_nil()) attempt(context);
-    else fail(context, fault_);
+    if (!fault_.is_nil()) fail(context, fault_);
+    else if (const auto ended = std::exchange(undecided_, std::nullopt))
+      ask_holder(context, *ended);
+    else attempt(context);
   }
   void report_to(std::shared_ptr<ServerStats> stats) { stats_ = std::move(stats); }
 
@@ -70,6 +74,11 @@ class RetriedCall : public Process {
     const Term where = tuple(atom("supervisorring"), atom("call"), Term::list(arguments_));
     finish(context, RpcError{atom("exit"), tuple(why, where)});
   }
+  // A plain call to `called_` has failed. It is repeated only if it has not reached that instance.
+  void repeat_if_undelivered(ProcessContext& context, const Term& reason) {
+    if (reads_as_undelivered(reason)) ask_holder(context, {.pid = called_, .reason = reason});
+    else fail(context, reason);
+  }
   void finish(ProcessContext& context, std::variant<Term, RpcError> result) {
     if (stats_) note_outcome(stats_->failures(), arguments_[1], result, context.time().now);
     done_(std::move(result));
@@ -81,11 +90,28 @@ class RetriedCall : public Process {
   Term called_;  // the instance that has got the last attempt, if that is known
 
  private:
+  struct Ended {
+    Term pid, reason;
+  };
+
+  // If the holder has left or is an older member, the reason is taken at its word.
+  void ask_holder(ProcessContext& context, const Ended& ended) {
+    const Term node = ended.pid.node();
+    if (node != context.node_name() && !context.is_connected(node)) return again(context);
+    context.erpc(node, atom("supervisorring"), atom("may_repeat"), {arguments_[0], ended.pid},
+                 left(context), [this, ended](ProcessContext& own, const CallResult& answer) {
+                   if (answer.value.is_atom("false")) return fail(own, ended.reason);
+                   if (answer.value.is_atom("not_yet")) undecided_ = ended;
+                   again(own);
+                 });
+  }
+
   const RpcDone done_;
   std::shared_ptr<ServerStats> stats_;
   Instant begun_{};
   Duration pause_;
-  Term fault_;  // with which the call fails when `called_` has ended
+  Term fault_;                      // with which the call fails when `called_` has ended
+  std::optional<Ended> undecided_;  // Its supervisor has yet to hear of the exit.
 };
 
 }  // namespace supervisorring

@@ -13,7 +13,9 @@
 
 suite() -> [{timetrap, {seconds, 90}}].
 
-all() -> [a_call_that_ends_its_child_is_not_repeated, a_call_to_a_stale_pid_is_repeated].
+all() ->
+    [a_call_that_ends_its_child_is_not_repeated, a_call_to_a_stale_pid_is_repeated,
+     a_cpp_client_repeats_only_what_has_not_arrived].
 
 init_per_suite(Config) ->
     [{workers, cpp_workers:compile("test/ct/workers/handoff_worker.cpp", [])} | Config].
@@ -54,6 +56,29 @@ call_after_kill({Sup, Id} = Child) ->
     exit(Old, kill),
     receive {'DOWN', Monitor, process, Old, killed} -> ok end,
     try supervisorring:call(Sup, Id, get) after sys:resume(supervisorring_places) end.
+
+%% It calls a child on a C node by the pid that it has cached, and any other through a member.
+a_cpp_client_repeats_only_what_has_not_arrived(Config) ->
+    in(hd(ring(Config)), fun() ->
+        Client = cpp_client:open([node(), node_name("cpp")]),
+        lists:foreach(fun(Child) -> end_under_client(Client, Child) end, ?CHILDREN)
+    end).
+
+end_under_client(Client, {Sup, Id} = Child) ->
+    Call = fun(Request) -> cpp_client:ask(Client, {call, Sup, Id, Request}) end,
+    ?assertEqual([1, 2], [Call(increment), Call(increment)]),
+    Killed = supervisorring:locate(Sup, Id),
+    exit(Killed, kill),
+    await_successor(Child, Killed),
+    ?assertEqual(0, Call(get)),
+
+    [begin
+         Witness = spawn(fun() -> timer:sleep(infinity) end),
+         Old = supervisorring:locate(Sup, Id),
+         ?assertEqual({0, {exit, Reason}}, {Call(get), Call({exit, Witness, Reason})}),
+         await_successor(Child, Old),
+         ?assertEqual({messages, [began]}, process_info(Witness, messages))
+     end || Reason <- [noproc, {shutdown, {moved, elsewhere}}, other]].
 
 await_successor({Sup, Id}, Old) ->
     eventually(fun() -> lists:member(supervisorring:locate(Sup, Id), [undefined, Old]) end, false,

@@ -44,7 +44,7 @@ main() ->
         ++ bench_quorum:rows() ++ bench_handlers:rows() ++ bench_timers:rows()
         ++ bench_isolation:rows() ++ bench_lives:rows() ++ bench_children:rows()
         ++ bench_import:rows() ++ bench_starts:rows() ++ bench_distance:rows()
-        ++ bench_workers:rows() ++ bench_defaults:rows(),
+        ++ bench_workers:rows() ++ bench_defaults:rows() ++ bench_paths:rows(),
     Wanted = string:lexemes(os:getenv("BENCH_ROWS", ""), " "),
     try
         [Row(Dir) || {Name, Row} <- Rows, Wanted =:= [] orelse lists:member(Name, Wanted)]

@@ -8,7 +8,7 @@
 -module(bench_cnode).
 
 -export([rows/0, init/1]).
--export([by_id/1, rate/3, supervise/3, start_c_node/3, start_children/4]).
+-export([by_id/1, rate/3, supervise/3, start_c_node/2, start_c_node/3, start_children/4]).
 
 -type call() :: fun((Id :: term(), Request :: term()) -> term()).
 

@@ -1,5 +1,5 @@
-// The C++ worker of bench_cnode.erl and bench_workers.erl. For the row `cnode`, bench_by_hand.cpp
-// and bench_engine.erl do the same work.
+// The C++ worker of bench_cnode.erl, bench_paths.erl and bench_workers.erl. For the row `cnode`,
+// bench_by_hand.cpp and bench_engine.erl do the same work.
 #include <supervisorring/actor.h>
 
 #include <sys/resource.h>
@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <stdexcept>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "compute.h"
@@ -19,6 +20,20 @@ struct Item {
   double price = 0;
 };
 SR_MAP(Item, id, name, price);
+
+template <int Kind>
+struct Event {
+  std::string sku;
+  std::int64_t count = 0;
+};
+using Added = Event<0>;
+using Removed = Event<1>;
+using Paid = Event<2>;
+using Shipped = Event<3>;
+SR_STRUCT(Added, "added", sku, count);
+SR_STRUCT(Removed, "removed", sku, count);
+SR_STRUCT(Paid, "paid", sku, count);
+SR_STRUCT(Shipped, "shipped", sku, count);
 
 struct Count {
   std::int64_t value = 0;
@@ -49,8 +64,15 @@ struct Engine : Actor<Engine, Count> {
     for (Item& item : all) item.price += 1;
     return all;
   }
+
+  std::size_t count_added(const std::vector<Added>& all) const { return all.size(); }
+  std::size_t count_events(
+      const std::vector<std::variant<Added, Removed, Paid, Shipped>>& all) const {
+    return all.size();
+  }
 };
-SR_HANDLERS(Engine, add, compute, echo, crash, update, segfault, scale, bump);
+SR_HANDLERS(Engine, add, compute, echo, crash, update, segfault, scale, bump, count_added,
+            count_events);
 
 enum class Status : std::uint8_t { open, paid };
 SR_ENUM(Status, open, paid);

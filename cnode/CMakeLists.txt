@@ -43,7 +43,7 @@ function(sr_module name)
     target_precompile_headers(sr_${name} PRIVATE <algorithm> <chrono> <deque> <functional> <map>
       <memory> <optional> <random> <ranges> <set> <string> <unordered_map> <unordered_set>
       <variant> <vector> <supervisorring/term.h>)
-  elseif(SUPERVISORRING_UNITY)
+  elseif(SUPERVISORRING_UNITY AND NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
     target_precompile_headers(sr_${name} REUSE_FROM sr_cluster)
   endif()
 endfunction()

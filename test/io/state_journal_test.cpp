@@ -56,6 +56,9 @@ std::vector<std::string> reads_of(store::Disk& disk, const store::Key& key = {},
   disk.side_rows_from({key}, [&](store::StoredSideRow&& row) {
     return add(row.id.key.name + row.id.branch + row.id.name + row.sealed);
   });
+  for (const char* const branch : {"0", "1"})
+    for (const char* const name : {"0", "1"})
+      found.push_back(disk.side_row({key, branch, name}).value_or(store::StoredSideRow{}).sealed);
   disk.due_after({store::DueTime{1}, key}, [&](store::DueRow&& row) {
     return add(std::to_string(static_cast<std::int64_t>(row.due)) + row.key.name + row.name);
   });

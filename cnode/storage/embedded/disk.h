@@ -66,6 +66,14 @@ class Disk {
   virtual void rows_after(Position, const Visit<Row>&) = 0;
   virtual std::shared_ptr<const std::string> body(Position) = 0;
   virtual void side_rows_from(const SideRowId&, const Visit<StoredSideRow>&) = 0;
+  virtual std::optional<StoredSideRow> side_row(const SideRowId& id) {
+    std::optional<StoredSideRow> found;
+    side_rows_from(id, [&](StoredSideRow&& row) {
+      if (row.id == id) found = std::move(row);
+      return false;
+    });
+    return found;
+  }
   // Goes backward, and begins before that id.
   virtual void side_rows_before(const SideRowId&, const Visit<StoredSideRow>&) = 0;
   virtual void due_after(const DueRow&, const Visit<DueRow>&) = 0;

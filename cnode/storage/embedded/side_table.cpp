@@ -65,16 +65,9 @@ SideTable::Slice SideTable::read_page(const Branch& branch, const RowsWanted& wa
 }
 
 std::optional<StoredSideRow> SideTable::find(const SideRowId& id) {
-  std::optional<StoredSideRow> found;
-  if (const auto newer = unwritten_.find(id); newer != unwritten_.end()) {
-    if (!newer->second.row.sealed.empty()) found = newer->second.row;
-    return found;
-  }
-  disk_.side_rows_from(id, [&](StoredSideRow&& row) {
-    if (row.id == id) found = std::move(row);
-    return false;
-  });
-  return found;
+  const auto newer = unwritten_.find(id);
+  if (newer == unwritten_.end()) return disk_.side_row(id);
+  return newer->second.row.sealed.empty() ? std::nullopt : std::optional(newer->second.row);
 }
 
 std::vector<Branch> SideTable::branches_of(const Key& stored) {

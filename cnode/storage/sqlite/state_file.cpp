@@ -319,6 +319,20 @@ void StateFile::side_rows_from(const store::SideRowId& id,
                visit);
 }
 
+// A scan for an absent row would pass over all that follow it and are erased in the journal.
+std::optional<store::StoredSideRow> StateFile::side_row(const store::SideRowId& id) {
+  const auto held = journal_.lock();
+  const auto& journal = journal_.content().side_rows;
+  if (const auto newer = journal.find(id); newer != journal.end())
+    return newer->second.sealed.empty() ? std::nullopt : std::optional(newer->second);
+
+  Query row(*reader_,
+            "SELECT name, part, branch, row, due, sealed FROM side_rows "
+            "WHERE name = ? AND part = ? AND branch = ? AND row = ?",
+            id.key.name, id.key.part, id.branch, id.name);
+  return next_side_row(row);
+}
+
 void StateFile::side_rows_before(const store::SideRowId& id,
                                  const Visit<store::StoredSideRow>& visit) {
   const auto held = journal_.lock();

@@ -58,6 +58,7 @@ class StateFile final : public store::Disk {
   void rows_after(store::Position, const Visit<store::Row>&) override;
   std::shared_ptr<const std::string> body(store::Position) override;
   void side_rows_from(const store::SideRowId&, const Visit<store::StoredSideRow>&) override;
+  std::optional<store::StoredSideRow> side_row(const store::SideRowId&) override;
   void side_rows_before(const store::SideRowId&, const Visit<store::StoredSideRow>&) override;
   void due_after(const store::DueRow&, const Visit<store::DueRow>&) override;
   void write(store::Transaction) override;

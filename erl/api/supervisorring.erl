@@ -118,7 +118,6 @@
 -optional_callbacks([migrate/3, conflict/3]).
 
 -define(EXEC_TIMEOUT_MS, 30000).
--define(STARTERS, 32).
 -define(EXEC_RETRIES, 3).
 -define(CALL_TIMEOUT_MS, 5000).
 
@@ -288,17 +287,7 @@ carry_out_removal(Sup, Id) ->
 
 -spec start_children(sup(), [child_spec()]) -> [term()].
 start_children(Sup, Specs) ->
-    Shares = maps:groups_from_list(fun({N, _Spec}) -> N rem ?STARTERS end, lists:enumerate(Specs)),
-    Starters = [spawn_monitor(fun() ->
-                    exit({started, [{N, start_child(Sup, Spec)} || {N, Spec} <- Share]})
-                end) || Share <- maps:values(Shares)],
-    Started = [receive
-                   {'DOWN', Monitor, process, _, {started, Some}} -> Some;
-                   {'DOWN', Monitor, process, _, Reason} ->
-                       [demonitor(Other, [flush]) || {_, Other} <- Starters],
-                       exit(Reason)
-               end || {_, Monitor} <- Starters],
-    [Answer || {_, Answer} <- lists:keysort(1, lists:append(Started))].
+    supervisorring_window:map(fun(Spec) -> start_child(Sup, Spec) end, Specs).
 
 -spec copy_list(sup()) -> {ok, non_neg_integer()} | {error, term()}.
 copy_list(Sup) ->

@@ -315,11 +315,11 @@ many_are_started_at_once(_Config) ->
     start([Member]),
     in(Member, fun() ->
         {ok, Runs} = supervisorring:start_child(?SUP, spec(7)),
-        Answers = supervisorring:start_children(?SUP, [spec(Id) || Id <- lists:seq(1, 100)]),
+        Answers = supervisorring:start_children(?SUP, [spec(Id) || Id <- lists:seq(1, 1000)]),
         ?assertEqual({error, {already_started, Runs}}, lists:nth(7, Answers)),
         ?assertEqual([Pid || {ok, Pid} <- Answers],
                      [supervisorring:whereis_name({?SUP, Id})
-                      || Id <- lists:seq(1, 100), Id =/= 7]),
+                      || Id <- lists:seq(1, 1000), Id =/= 7]),
         ?assertEqual([], supervisorring:start_children(?SUP, []))
     end).
 

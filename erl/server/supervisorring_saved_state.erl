@@ -9,6 +9,7 @@
 %% NEW_PID_EXT and SMALL_ATOM_UTF8_EXT begin each encoded pid, and each closure contains a pid.
 -define(PID_TAGS, <<88, 119>>).
 -define(PATTERN_TAG, <<"re_pattern">>).
+-define(ALWAYS_SEARCHED_BYTES, 65536).
 
 %% All functions raise `undef' if they need the module and it is missing.
 -spec version(module()) -> pos_integer().
@@ -66,12 +67,17 @@ check(Module, Saved, {_, Encoded}) ->
         Size when Size > ?MAX_STATE_BYTES ->
             exit({not_saved, <<"the state has ", (integer_to_binary(Size))/binary,
                                " bytes, and the limit is 1 MiB">>});
-        _ ->
-            case may_have_pid(Encoded) andalso not supervisorring_once:is_logged({state, Module}) of
+        Size ->
+            case is_sampled(Size) andalso may_have_pid(Encoded) andalso
+                     not supervisorring_once:is_logged({state, Module}) of
                 true -> warn_of(transient(Saved), Module);
                 false -> ok
             end
     end.
+
+%% Searching a large state takes longer than saving a change to it, and one warning is enough.
+is_sampled(Size) when Size < ?ALWAYS_SEARCHED_BYTES -> true;
+is_sampled(Size) -> erlang:phash2(make_ref(), Size) < ?ALWAYS_SEARCHED_BYTES.
 
 may_have_pid(Parts) ->
     lists:any(fun(Part) ->

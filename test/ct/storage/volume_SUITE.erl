@@ -1,8 +1,8 @@
 %% The cost of an operation depends on what has changed, and not on the size of a server.
 %% paged_rows_test.cpp counts the rows of each step.
 %%
-%% VOLUME=limits fills each limit on rows and timers. VOLUME=table prints the figures of
-%% docs/internals/measurements.md instead, as medians of BENCH_ROUNDS rounds.
+%% VOLUME=limits fills each limit on rows and timers. VOLUME=table prints the cost of each
+%% operation instead, as medians of BENCH_ROUNDS rounds.
 -module(volume_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 

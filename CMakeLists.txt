@@ -37,6 +37,9 @@ set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG")
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 # Everywhere or nowhere: it changes what Asio's inline functions do.
 add_compile_definitions(BOOST_ASIO_NO_DEPRECATED)
+# Without this, a libstdc++ that was built for an old glibc, as conda-forge's is, times the waits of
+# condition variables by the wall clock. A clock that is set back would then stall the disk writers.
+add_compile_definitions($<$<PLATFORM_ID:Linux>:_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1>)
 add_compile_options(-Wall -Wextra -Wno-missing-field-initializers)
 # Without this g++ spends a quarter of its time on freeing what it will not need.
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=500000>)

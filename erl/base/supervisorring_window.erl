@@ -8,7 +8,8 @@
 
 -define(NARROWEST, 32).
 -define(WIDEST, 256).
--define(QUICK_MS, 100).
+%% A change at another member times out after 10 s.
+-define(QUICK_MS, 1000).
 
 %% Returns the results in the order of the list, or exits as the first request that fails.
 -spec map(fun((Each) -> Result), [Each]) -> [Result].

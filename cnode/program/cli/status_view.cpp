@@ -70,6 +70,10 @@ std::string guarantees(const Term& status) {
       text += std::exchange(separator, ", ") + shown(voter);
     text += '\n';
   }
+  text += "the policy for partitions is " + text_of(status, "partitions");
+  if (const std::string name = text_of(status, "tie_breaker", ""); name.contains('@'))
+    text += ", and the tie-breaker is " + name;
+  text += '\n';
   if (number_of(status, "states_dropped") > 0)
     text += "STATES DROPPED: " + text_of(status, "states_dropped") + ", see the log\n";
   return text;

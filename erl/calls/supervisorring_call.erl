@@ -98,7 +98,9 @@ call_known(Key, Message, Timeout) ->
 
 call_encoded(Key, Pid, Message, Timeout) ->
     case supervisorring_encoded:request(Key, Pid, Message) of
-        plain -> call_process(cached, Key, Pid, Message, Timeout);
+        plain ->
+            Outcome = call_process(cached, Key, Pid, Message, Timeout),
+            supervisorring_encoded:note_reply(Key, Message, Outcome);
         Encoded ->
             Until = until(Timeout),
             case supervisorring_encoded:outcome(call_process(cached, Key, Pid, Encoded, Timeout)) of

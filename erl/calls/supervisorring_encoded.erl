@@ -3,10 +3,10 @@
 %% cnode/worker/child/encoded_call.h is the other side.
 %%
 %% A child in Erlang would not know the form, so the location cache has to have heard that this
-%% instance does.
+%% instance does. A small request is encoded too if the caller's last large reply was to its kind.
 -module(supervisorring_encoded).
 
--export([request/3, outcome/1]).
+-export([request/3, note_reply/3, outcome/1]).
 
 %% Encoding pays from about so many elements on.
 -define(MANY, 200).
@@ -23,8 +23,8 @@ request(Key, Pid, {'$request', Id, _, _, _, Inner} = Envelope) ->
     end;
 request(Key, Pid, Request) when is_atom(element(1, Request)) ->
     Name = element(1, Request),
-    case is_large(Request) andalso not is_internal(Name) andalso
-             supervisorring_places:takes_encoded(Key, Pid) of
+    case (get(?MODULE) =:= {Key, Name} orelse is_large(Request)) andalso
+             not is_internal(Name) andalso supervisorring_places:takes_encoded(Key, Pid) of
         true ->
             Arguments = term_to_binary(erlang:delete_element(1, Request), [{minor_version, 2}]),
             {'$encoded_call', Name, Arguments};
@@ -33,6 +33,17 @@ request(Key, Pid, Request) when is_atom(element(1, Request)) ->
     end;
 request(_Key, _Pid, _Request) ->
     plain.
+
+%% Returns the outcome of a message that was sent as it is.
+-spec note_reply(supervisorring:child_name(), Message :: term(), Outcome) -> Outcome
+          when Outcome :: {reply, term()} | {gone, pid(), term()}.
+note_reply(Key, {'$request', _, _, _, _, Inner}, Outcome) ->
+    note_reply(Key, Inner, Outcome);
+note_reply(Key, Request, {reply, Reply} = Outcome) when is_atom(element(1, Request)) ->
+    _ = is_large(Reply) andalso put(?MODULE, {Key, element(1, Request)}),
+    Outcome;
+note_reply(_Key, _Request, Outcome) ->
+    Outcome.
 
 is_outer({'$blocked', _}) -> true;
 is_outer(_Id) -> false.

@@ -65,13 +65,16 @@ struct Engine : Actor<Engine, Count> {
     return all;
   }
 
+  std::vector<Item> list(std::size_t count, const Term& /*padding*/) const {
+    return std::vector<Item>(count, {.id = 1, .name = "item-1", .price = 0.25});
+  }
   std::size_t count_added(const std::vector<Added>& all) const { return all.size(); }
   std::size_t count_events(
       const std::vector<std::variant<Added, Removed, Paid, Shipped>>& all) const {
     return all.size();
   }
 };
-SR_HANDLERS(Engine, add, compute, echo, crash, update, segfault, scale, bump, count_added,
+SR_HANDLERS(Engine, add, compute, echo, crash, update, segfault, scale, bump, list, count_added,
             count_events);
 
 enum class Status : std::uint8_t { open, paid };

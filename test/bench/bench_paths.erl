@@ -2,6 +2,7 @@
 %%
 %%   casts     casts without waiting to a C node, and with a meta to a BEAM, beside gen_server:cast
 %%   variants  a list of 5,000 values of a std::variant, beside one of structs of one kind
+%%   replies   a reply of 5,000 maps from a C node to a small request, and to a large one
 %%   maps      a change to one of 5,000 small maps, beside one to a binary of the same size
 %%   due       timers of one server that are due together, beside as many saved messages
 %%   bulk      start_children of 100,000 on three members, and the two ways to list them
@@ -20,8 +21,8 @@
 
 -spec rows() -> [{string(), fun((file:filename()) -> term())}].
 rows() ->
-    [{"casts", fun casts/1}, {"variants", fun variants/1}, {"maps", fun maps/1},
-     {"due", fun due/1}, {"bulk", fun bulk/1}].
+    [{"casts", fun casts/1}, {"variants", fun variants/1}, {"replies", fun replies/1},
+     {"maps", fun maps/1}, {"due", fun due/1}, {"bulk", fun bulk/1}].
 
 casts(Dir) ->
     with_ring(Dir, fun(Caller) ->
@@ -58,6 +59,13 @@ variants(Dir) ->
                 [{"four kinds", {count_events, Events({added, removed, paid, shipped})}},
                  {"one kind", {count_added, Events({added})}}],
                 fun(Request) -> [calls_us(Caller, on_c_node, Request)] end)
+    end).
+
+replies(Dir) ->
+    with_ring(Dir, fun(Caller) ->
+        compare("a reply of 5,000 maps from a C node", ["microseconds"],
+                [{"small request", []}, {"large request", lists:seq(1, 300)}],
+                fun(Padding) -> [calls_us(Caller, on_c_node, {list, scaled(5000), Padding})] end)
     end).
 
 maps(Dir) ->

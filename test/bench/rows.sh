@@ -8,7 +8,7 @@ beam_rows="calls cnode actor_reads actor_saves pooler database growth checkpoint
 beam_rows="$beam_rows beside small cpp_state cpp_saves faults handlers saves synced megabyte moves"
 beam_rows="$beam_rows bystander fill rewritten transfers idle timers pending isolation starts"
 beam_rows="$beam_rows defaults lease first receipts undue supervisors waiting thirty children"
-beam_rows="$beam_rows import casts variants maps due bulk"
+beam_rows="$beam_rows import casts variants replies maps due bulk"
 beam_rows="$beam_rows distance"
 rows=${*:-native $beam_rows}
 wanted() { case " $rows " in *" $1 "*) ;; *) return 1 ;; esac; }

@@ -72,7 +72,13 @@ check(Beam) ->
                            outcome(fun() -> supervisorring:call(Sup, 1, Request) end))
               || Request <- Requests],
              _ = supervisorring:call(Sup, 1, {swap, ?FLOATS}),
-             ?assertEqual(?FLOATS, supervisorring:call(Sup, 1, {swap, tl(?FLOATS)}))
+             ?assertEqual(?FLOATS, supervisorring:call(Sup, 1, {swap, tl(?FLOATS)})),
+
+             %% After a large reply, a small request of its kind is encoded too.
+             ?assertEqual(plain, supervisorring_encoded:request({Sup, 1}, Pid, {swap, []})),
+             ?assertEqual(tl(?FLOATS), supervisorring:call(Sup, 1, {swap, [0.5]})),
+             ?assertNotEqual(plain, supervisorring_encoded:request({Sup, 1}, Pid, {swap, []})),
+             ?assertEqual([0.5], supervisorring:call(Sup, 1, {swap, []}))
          end)
      end || Sup <- [children, servers]].
 

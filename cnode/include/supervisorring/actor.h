@@ -138,12 +138,16 @@ Result<std::tuple<P...>> decode_arguments(std::span<const Term> given,
 }
 
 // Decoding a Stream opens it, which must not happen twice.
-template <class... P>
+template <class Reply, class... P>
 constexpr bool reads_bytes(std::type_identity<std::tuple<P...>>) {
-  return (may_be_large<P>() || ...) && !(std::is_base_of_v<StreamBase, P> || ...);
+  // A request without arguments is an atom, which no caller encodes.
+  if constexpr (sizeof...(P) == 0 || (std::is_base_of_v<StreamBase, P> || ...)) return false;
+  else if constexpr (std::is_void_v<Reply>) return (may_be_large<P>() || ...);
+  else return (may_be_large<Reply>() || ... || may_be_large<P>());
 }
 template <class Method>
-concept ReadsBytes = reads_bytes(std::type_identity<typename Signature<Method>::Arguments>());
+concept ReadsBytes = reads_bytes<typename Awaited<typename Signature<Method>::Returns>::type>(
+    std::type_identity<typename Signature<Method>::Arguments>());
 
 // It is `bytes` for a caller that decodes the reply itself.
 enum class ReplyAs : bool { term, bytes };

@@ -75,10 +75,13 @@ check(Beam) ->
              ?assertEqual(?FLOATS, supervisorring:call(Sup, 1, {swap, tl(?FLOATS)})),
 
              %% After a large reply, a small request of its kind is encoded too.
-             ?assertEqual(plain, supervisorring_encoded:request({Sup, 1}, Pid, {swap, []})),
-             ?assertEqual(tl(?FLOATS), supervisorring:call(Sup, 1, {swap, [0.5]})),
-             ?assertNotEqual(plain, supervisorring_encoded:request({Sup, 1}, Pid, {swap, []})),
-             ?assertEqual([0.5], supervisorring:call(Sup, 1, {swap, []}))
+             Halves = lists:duplicate(1000, 0.5),
+             ?assertEqual(plain, supervisorring_encoded:request({Sup, 1}, Pid, {halves, 1})),
+             ?assertEqual(Halves, supervisorring:call(Sup, 1, {halves, 1000})),
+             Encoded = supervisorring_encoded:request({Sup, 1}, Pid, {halves, 1000}),
+             ?assertMatch({'$encoded_reply', _}, gen_server:call(Pid, Encoded)),
+             ?assertEqual([Halves, [0.5]],
+                          [supervisorring:call(Sup, 1, {halves, N}) || N <- [1000, 1]])
          end)
      end || Sup <- [children, servers]].
 

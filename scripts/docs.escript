@@ -27,7 +27,10 @@ make(Dir, Sources) ->
 
 changed_at(Source) ->
     lists:max([filelib:last_modified(File)
-               || File <- [Source, escript:script_name() | pages(Source)]]).
+               || File <- [Source, escript:script_name() | [own(Page) || Page <- pages(Source)]]]).
+
+%% The tests of an earlier release have their own pages, and reach this script through a link.
+own(Page) -> filename:join([filename:dirname(escript:script_name()), "..", Page]).
 
 %% The page that documents what the source leaves undocumented.
 pages("erl/api/Elixir.Supervisorring.Server.erl") -> ["guides/reference/server.md"];
@@ -66,7 +69,7 @@ rewrite(File, Source) ->
 %% An entry gets the section whose `###' heading names it, as in `call' or `tell/4'. The module gets
 %% what stands before the first of those sections.
 with_page(Page, {docs_v1, Line, Language, _Format, OfModule, Meta, Entries}) ->
-    {ok, Text} = file:read_file(Page),
+    {ok, Text} = file:read_file(own(Page)),
     [Introduction | Parts] = re:split(Text, "^(?:## .*\n\n)?### (.*)\n", [multiline]),
     Sections = sections(Parts),
     [_Title, OfPage] = string:split(Introduction, "\n"),

@@ -287,7 +287,8 @@ carry_out_removal(Sup, Id) ->
 
 -spec start_children(sup(), [child_spec()]) -> [term()].
 start_children(Sup, Specs) ->
-    supervisorring_window:map(fun(Spec) -> start_child(Sup, Spec) end, Specs).
+    Start = fun(Spec) -> start_child(Sup, Spec) end,
+    supervisorring_detached:run(fun() -> supervisorring_window:map(Start, Specs) end).
 
 -spec copy_list(sup()) -> {ok, non_neg_integer()} | {error, term()}.
 copy_list(Sup) ->

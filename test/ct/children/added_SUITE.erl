@@ -20,8 +20,8 @@ all() ->
      a_change_outlives_the_node_that_makes_it,
      a_deleted_child_does_not_come_back, a_ring_that_was_killed_as_a_whole_runs_them_again,
      what_was_answered_outlives_the_whole_ring_again_and_again, a_list_of_ones_own_is_copied,
-     many_are_started_at_once, what_ended_normally_is_gone_everywhere,
-     beside_a_legacy_member_a_handler_is_needed].
+     many_are_started_at_once, all_are_started_although_the_caller_dies,
+     what_ended_normally_is_gone_everywhere, beside_a_legacy_member_a_handler_is_needed].
 
 groups() ->
     [{of_three, [what_does_not_start_is_not_kept, nothing_is_lost_with_a_member]},
@@ -322,6 +322,24 @@ many_are_started_at_once(_Config) ->
                       || Id <- lists:seq(1, 1000), Id =/= 7]),
         ?assertEqual([], supervisorring:start_children(?SUP, []))
     end).
+
+%% The specs beyond the first window were not started once the caller had died.
+all_are_started_although_the_caller_dies(_Config) ->
+    [Member] = members(["bulk_caller"]),
+    start([Member]),
+    in(Member, fun() ->
+        Kills = #{id => kills, start => {?MODULE, kill, [bulk_caller]}},
+        Specs = [Kills | [spec(Id) || Id <- lists:seq(1, 1000)]],
+        {_, Monitor} = spawn_monitor(fun() ->
+            register(bulk_caller, self()),
+            supervisorring:start_children(?SUP, Specs)
+        end),
+        receive {'DOWN', Monitor, _, _, Reason} -> ?assertEqual(killed, Reason) end,
+        eventually(fun() -> map_get(active, supervisorring:count_children(?SUP)) end, 1000,
+                   ?SETTLE_MS)
+    end).
+
+kill(Name) -> exit(whereis(Name), kill), ignore.
 
 %% The Elixir library ends children that no handler names.
 beside_a_legacy_member_a_handler_is_needed(_Config) ->

@@ -22,3 +22,10 @@ add_test(NAME io COMMAND sh -c
 # Its sockets and clocks are real.
 set_tests_properties(io PROPERTIES
   TIMEOUT 300 RUN_SERIAL TRUE LABELS long FIXTURES_REQUIRED everything)
+
+# A step of the wall clock stalled the disk writers, whose timed waits followed that clock.
+if(CMAKE_SYSTEM_NAME STREQUAL "Linux")
+  add_test(NAME io_waits_are_monotonic COMMAND ${CMAKE_NM} --dynamic $<TARGET_FILE:ringnode>)
+  set_tests_properties(io_waits_are_monotonic PROPERTIES
+    PASS_REGULAR_EXPRESSION pthread_cond_clockwait)
+endif()

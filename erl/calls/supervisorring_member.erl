@@ -5,7 +5,7 @@
 -include("../supervisorring.hrl").
 
 -export([is_here/0, request/2, operate/2, exec/5, start_child/2, delete_child/2, whereis_child/2,
-         ask/3, child_of/1, specs_of/2, is_starting/1, runs/1, has_left/0]).
+         ask/3, child_of/1, running_children/1, is_starting/1, runs/1, has_left/0]).
 
 -define(OPERATE_TIMEOUT_MS, 5000).
 %% Of a change that another member makes.
@@ -230,9 +230,11 @@ child_of(Pid) ->
         _ -> undefined
     end.
 
--spec specs_of(supervisorring:sup(), [supervisorring:id()]) ->
-          [supervisor:child_spec() | undefined].
-specs_of(Sup, Ids) -> supervisorring_inputs:request(specs_of, [Sup, Ids]).
+%% Returns [{Id, Pid, Spec}] of this member's children, encoded so that no process copies it.
+-spec running_children(supervisorring:sup()) -> binary().
+running_children(Sup) ->
+    supervisorring_exits:report_before(Sup, which_children),
+    supervisorring_inputs:request(running_children, [Sup]).
 
 %% Whether the child is just being started on this member.
 -spec is_starting(supervisorring:child_name()) -> boolean().

@@ -116,31 +116,34 @@ node_for(Name, Id) ->
 %% child's module.
 -spec children(name()) -> #{id() => {pid(), supervisor:child_spec()}}.
 children(Name) ->
-    Running = [{Id, Pid} || {Id, Pid, _, _} <- supervisorring:which_children(Name), is_pid(Pid)],
-    ByNode = maps:groups_from_list(fun({_Id, Pid}) -> node(Pid) end, Running),
-    Ask = fun(Node, Children, Requests) ->
-        Ids = [Id || {Id, _Pid} <- Children],
-        [{erpc:send_request(Node, supervisorring_member, specs_of, [Name, Ids]), Children}
-         | Requests]
-    end,
+    Nodes = members(Name),
+    Answers = supervisorring_remote:multicall(Nodes, supervisorring_member, running_children,
+                                              [Name], ?CHILDREN_TIMEOUT_MS),
     maps:from_list([{Id, {Pid, Spec#{id := Module}}}
-                    || {Request, Children} <- maps:fold(Ask, [], ByNode),
-                       {{Id, Pid}, #{start := {Module, _, _}} = Spec}
-                           <- lists:zip(Children, specs(Request, Name, Children))]).
+                    || {Node, Answer} <- lists:zip(Nodes, Answers),
+                       {Id, Pid, #{start := {Module, _, _}} = Spec}
+                           <- running({Name, Node}, Answer)]).
 
-%% A legacy node and a member of 0.9 have to be asked for each child.
-specs(Request, Name, Children) ->
-    try
-        erpc:receive_response(Request, ?CHILDREN_TIMEOUT_MS)
-    catch
-        _:_ ->
-            Asked = [gen_server:send_request({Name, node(Pid)}, {get_childspec, Id})
-                     || {Id, Pid} <- Children],
-            [case gen_server:receive_response(Each, ?CHILDREN_TIMEOUT_MS) of
-                 {reply, {ok, Spec}} -> Spec;
-                 _ -> undefined
-             end || Each <- Asked]
+members(Name) ->
+    case supervisorring_member:runs(Name) andalso not supervisorring_member:has_left() of
+        true -> supervisorring_member:request(up_in_cluster, [Name]);
+        false ->
+            Children = supervisorring:which_children(Name),
+            lists:usort([node(Pid) || {_Id, Pid, _, _} <- Children, is_pid(Pid)])
     end.
+
+running(_Sup, {ok, Encoded}) ->
+    binary_to_term(Encoded);
+running(_Sup, {error, {erpc, Why}}) when Why =:= timeout; Why =:= noconnection ->
+    [];
+%% A legacy node and a member of 0.9 have to be asked for each child.
+running(Sup, _Undefined) ->
+    Listed = try gen_server:call(Sup, which_children, ?CHILDREN_TIMEOUT_MS) catch exit:_ -> [] end,
+    Asked = [{Id, Pid, gen_server:send_request(Sup, {get_childspec, Id})}
+             || {Id, Pid, _, _} <- Listed, is_pid(Pid)],
+    [{Id, Pid, Spec}
+     || {Id, Pid, Request} <- Asked,
+        {reply, {ok, Spec}} <- [gen_server:receive_response(Request, ?CHILDREN_TIMEOUT_MS)]].
 
 %% @doc The pids of the children that run here.
 -spec local_children(name()) -> [pid() | restarting].

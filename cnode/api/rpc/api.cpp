@@ -16,6 +16,8 @@
 #include "supervision/member/shared_state.h"
 #include "supervision/supervisor/change_request.h"
 #include "supervision/supervisor/local_sup.h"
+#include "supervisorring/codec.h"
+#include "supervisorring/external_format.h"
 
 namespace supervisorring {
 
@@ -85,21 +87,21 @@ void define_warning(Node& node, const State& state) {
   node.define_function("supervisorring", "warn_children", 2, warn);
 }
 
-// Returns the spec of each id that is a child here, and otherwise `undefined`. A BEAM's function of
-// that name asks its port program.
-void define_specs_of(Node& node, const State& state) {
-  const auto specs_of = [state](ProcessContext&, const std::vector<Term>& arguments,
-                                const RpcDone& done) {
-    const SupervisorState* const sup = state->find(arguments[0]);
-    std::vector<Term> specs;
-    for (const Term& id : arguments[1].elements()) {
-      const auto view = sup != nullptr && sup->local ? sup->local->find(id) : std::nullopt;
-      specs.push_back(view ? to_map(view->spec) : atom("undefined"));
-    }
-    done(Term::list(std::move(specs)));
+// Returns the encoded list of {Id, Pid, Spec}, which only the process that has asked decodes. A
+// BEAM's function of that name asks its port program.
+void define_running_children(Node& node, const State& state) {
+  const auto running = [state](ProcessContext&, const std::vector<Term>& arguments,
+                               const RpcDone& done) {
+    std::vector<Term> children;
+    if (const SupervisorState* const sup = state->find(arguments[0]); sup != nullptr && sup->local)
+      sup->local->for_each([&](const Supervisor::View& child) {
+        if (child.pid.is_pid())
+          children.push_back(tuple(child.spec.id, child.pid, to_map(child.spec)));
+      });
+    done(Binary::adopt(external_form(Term::list(std::move(children)))).term());
   };
   for (const char* const module : {"supervisorring", "supervisorring_member"})
-    node.define_function(module, "specs_of", 2, specs_of);
+    node.define_function(module, "running_children", 1, running);
 }
 
 }  // namespace
@@ -120,7 +122,7 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
   define_store_requests(node, state->stores.store, state->committer);
   define_removal(node);
   define_warning(node, state);
-  define_specs_of(node, state);
+  define_running_children(node, state);
   define_gate_functions(node, state->supervisors);
   define_elixir_supervisor(node, state);
   define_call(node, state->supervisors, state->resolver, state->ambiguous_exits,

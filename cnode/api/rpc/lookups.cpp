@@ -184,6 +184,9 @@ void define_lookups(Node& node, const LookupParts& parts) {
     define(how, 2, [parts, how](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
       api_whereis(ctx, parts, a[0], a[1], how, to_done(std::move(done)));
     });
+  define("up_in_cluster", 1, [parts](ProcessContext&, const std::vector<Term>&, RpcDone done) {
+    done(Term::list(up_in_cluster(parts)));
+  });
   define("place", 2, [parts](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     api_place(ctx, parts, a[0], a[1], to_done(std::move(done)));
   });

@@ -2,6 +2,7 @@
 //
 //   find/2, which_children/1, count_children/1   answer as the legacy library does
 //   whereis/2, locate/2                          return the pid of a child
+//   up_in_cluster/1                              returns the members that which_children/1 asks
 //   place/2                                      returns where requests for a child go
 //   definition/1                                 returns what the supervisor's init/1 gave
 #pragma once

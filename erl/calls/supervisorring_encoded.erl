@@ -12,6 +12,7 @@
 -define(MANY, 200).
 %% A binary of this size is sent without a copy, unless it is encoded.
 -define(LARGE_BINARY, 65536).
+-define(HAS_NAME(Request), (is_atom(Request) orelse is_atom(element(1, Request)))).
 
 %% Returns `plain' if the message has to be sent as it is.
 -spec request(supervisorring:child_name(), pid(), Message :: term()) -> tuple() | plain.
@@ -21,26 +22,30 @@ request(Key, Pid, {'$request', Id, _, _, _, Inner} = Envelope) ->
         Encoded when is_tuple(Encoded) -> setelement(6, Envelope, Encoded);
         _ -> plain
     end;
-request(Key, Pid, Request) when is_atom(element(1, Request)) ->
-    Name = element(1, Request),
+request(Key, Pid, Request) when ?HAS_NAME(Request) ->
+    Name = name(Request),
     case (get(?MODULE) =:= {Key, Name} orelse is_large(Request)) andalso
              not is_internal(Name) andalso supervisorring_places:takes_encoded(Key, Pid) of
-        true ->
-            Arguments = term_to_binary(erlang:delete_element(1, Request), [{minor_version, 2}]),
-            {'$encoded_call', Name, Arguments};
-        false ->
-            plain
+        true -> {'$encoded_call', Name, arguments(Request)};
+        false -> plain
     end;
 request(_Key, _Pid, _Request) ->
     plain.
+
+name(Name) when is_atom(Name) -> Name;
+name(Request) -> element(1, Request).
+
+%% Release 0.9 refuses the form of an atom, and then gets the plain request.
+arguments(Name) when is_atom(Name) -> <<>>;
+arguments(Request) -> term_to_binary(erlang:delete_element(1, Request), [{minor_version, 2}]).
 
 %% Returns the outcome of a message that was sent as it is.
 -spec note_reply(supervisorring:child_name(), Message :: term(), Outcome) -> Outcome
           when Outcome :: {reply, term()} | {gone, pid(), term()}.
 note_reply(Key, {'$request', _, _, _, _, Inner}, Outcome) ->
     note_reply(Key, Inner, Outcome);
-note_reply(Key, Request, {reply, Reply} = Outcome) when is_atom(element(1, Request)) ->
-    _ = is_large(Reply) andalso put(?MODULE, {Key, element(1, Request)}),
+note_reply(Key, Request, {reply, Reply} = Outcome) when ?HAS_NAME(Request) ->
+    _ = is_large(Reply) andalso put(?MODULE, {Key, name(Request)}),
     Outcome;
 note_reply(_Key, _Request, Outcome) ->
     Outcome.

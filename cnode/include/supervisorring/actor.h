@@ -140,10 +140,8 @@ Result<std::tuple<P...>> decode_arguments(std::span<const Term> given,
 // Decoding a Stream opens it, which must not happen twice.
 template <class Reply, class... P>
 constexpr bool reads_bytes(std::type_identity<std::tuple<P...>>) {
-  // A request without arguments is an atom, which no caller encodes.
-  if constexpr (sizeof...(P) == 0 || (std::is_base_of_v<StreamBase, P> || ...)) return false;
-  else if constexpr (std::is_void_v<Reply>) return (may_be_large<P>() || ...);
-  else return (may_be_large<Reply>() || ... || may_be_large<P>());
+  using Replied = std::conditional_t<std::is_void_v<Reply>, bool, Reply>;
+  return may_be_large<std::tuple<Replied, P...>>() && !(std::is_base_of_v<StreamBase, P> || ...);
 }
 template <class Method>
 concept ReadsBytes = reads_bytes<typename Awaited<typename Signature<Method>::Returns>::type>(

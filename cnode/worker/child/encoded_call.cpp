@@ -15,7 +15,12 @@ constexpr const char* kEncodedReplyTag = "$encoded_reply";
 // A smaller reply gains nothing, and may be an error at which the runtime has to look.
 constexpr std::size_t kLeastEncodedReply = 1024;
 
+// Without arguments, the bytes tell the request `name` from `{name}`.
+bool stands_for_atom(const Term& bytes) { return bytes.bytes().empty(); }
+
 std::optional<Term> with_decoded_arguments(const Term& name, const Term& bytes) {
+  if (stands_for_atom(bytes)) return name;
+
   detail::TermReader reader(bytes);
   Term arguments;
   if (!reader.term(arguments) || !reader.is_at_end() || !arguments.is_tuple()) return std::nullopt;
@@ -51,7 +56,8 @@ std::optional<GenServer::CallReaction> encoded_call::handle(GenServer& object, c
   if (!is_one(request)) return object.handle_call(request, from);
 
   if (auto* const actor = dynamic_cast<ActorBase*>(&object)) {
-    if (auto reaction = actor->call_from_bytes(request[1].atom_name(), request[2], from))
+    const Term bytes = stands_for_atom(request[2]) ? binary(external_form(tuple())) : request[2];
+    if (auto reaction = actor->call_from_bytes(request[1].atom_name(), bytes, from))
       return reaction;
   }
   const std::optional<Term> plain = plain_request(request);

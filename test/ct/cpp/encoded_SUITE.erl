@@ -81,7 +81,12 @@ check(Beam) ->
              Encoded = supervisorring_encoded:request({Sup, 1}, Pid, {halves, 1000}),
              ?assertMatch({'$encoded_reply', _}, gen_server:call(Pid, Encoded)),
              ?assertEqual([Halves, [0.5]],
-                          [supervisorring:call(Sup, 1, {halves, N}) || N <- [1000, 1]])
+                          [supervisorring:call(Sup, 1, {halves, N}) || N <- [1000, 1]]),
+
+             ?assertEqual(tl(?FLOATS), supervisorring:call(Sup, 1, get)),
+             Get = supervisorring_encoded:request({Sup, 1}, Pid, get),
+             ?assertMatch({'$encoded_reply', _}, gen_server:call(Pid, Get)),
+             ?assertEqual(tl(?FLOATS), supervisorring:call(Sup, 1, get))
          end)
      end || Sup <- [children, servers]].
 

@@ -22,8 +22,9 @@ struct Scaler : Actor<Scaler, Samples> {
   std::vector<double> swap(std::vector<double> all) { return std::exchange(state.all, all); }
   std::vector<Term> echo(std::vector<Term> all) const { return all; }
   std::vector<double> halves(std::size_t count) const { return std::vector<double>(count, 0.5); }
+  const std::vector<double>& get() const { return state.all; }
 };
-SR_HANDLERS(Scaler, scale, swap, echo, halves);
+SR_HANDLERS(Scaler, scale, swap, echo, halves, get);
 
 // It saves nothing, so a module can take its place.
 struct Twin : Actor<Twin> {

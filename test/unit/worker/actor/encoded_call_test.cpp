@@ -55,6 +55,7 @@ struct Shop : Actor<Shop, Book> {
     for (Line& line : lines) line.share /= by;
     return lines;
   }
+  Lines samples() const { return Lines(100); }
   std::size_t count(const Term& list) const { return list.size(); }
 
   std::size_t add(Lines lines, double share) {
@@ -63,19 +64,22 @@ struct Shop : Actor<Shop, Book> {
   }
   void own(Pid owner) { state.owner = std::move(owner); }
 };
-SR_HANDLERS(Shop, raise, later, divide, count, add, own);
+SR_HANDLERS(Shop, raise, later, divide, samples, count, add, own);
 
 const Term kLines = as_term(Lines(100));
 
 Term encoded(const Term& request) {
+  if (request.is_atom()) return tuple(atom("$encoded_call"), request, binary(""));
+
   const Term arguments = Term::tuple({request.elements().begin() + 1, request.elements().end()});
   return tuple(atom("$encoded_call"), request[0], binary(external_form(arguments)));
 }
 
 TEST(AnEncodedCall, GetsTheBytesOfThePlainReply) {
   TestWorker<Shop> child, server{AsServer()};
-  for (const Term& request : {tuple(atom("raise"), kLines), tuple(atom("later"), kLines),
-                              tuple(atom("raise"), kLines, integer(5))})
+  for (const Term& request :
+       {tuple(atom("raise"), kLines), tuple(atom("later"), kLines),
+        tuple(atom("raise"), kLines, integer(5)), T("samples"), T("{samples}")})
     for (TestWorker<Shop>* const shop : {&child, &server}) {
       const Term plain = shop->call(request).value();
       EXPECT_EQ(shop->call(encoded(request)),
@@ -87,7 +91,7 @@ TEST(AnEncodedCall, HasTheErrorsOfAPlainOne) {
   TestWorker<Shop> shop{AsServer()};
   for (const Term& request :
        {T("{raise, [#{price => 1, share => 1}]}"), T("{raise, [#{share => 1.0}]}"),
-        T("{raise, [], 1, 2}"), T("{divide, []}"), T("{unknown, []}")}) {
+        T("{raise, [], 1, 2}"), T("{divide, []}"), T("{unknown, []}"), T("raise"), T("unknown")}) {
     const Term reply = shop.call(request).value();
     EXPECT_TRUE(reply.is_tagged("error", 2));
     EXPECT_EQ(shop.call(encoded(request)), reply);
@@ -103,7 +107,7 @@ TEST(AnEncodedCall, HasTheErrorsOfAPlainOne) {
 TEST(AnEncodedCall, IsRefusedIfItsBytesAreDamaged) {
   TestWorker<Shop> child, server{AsServer()};
   for (TestWorker<Shop>* const shop : {&child, &server}) {
-    for (const char* bytes : {"", "\x83", "\x83j", "\x83h\x01l", "\x83h\x01jj"})
+    for (const char* bytes : {"j", "\x83", "\x83j", "\x83h\x01l", "\x83h\x01jj"})
       EXPECT_EQ(shop->call(tuple(atom("$encoded_call"), atom("raise"), binary(bytes))),
                 encoded_call::refusal());
     EXPECT_EQ(shop->call(encoded(tuple(atom("count"), kLines))), integer(100));
@@ -115,8 +119,8 @@ struct Audited : Shop {
 };
 
 TEST(AnEncodedCall, ReachesHandleCallAsATerm) {
-  const Term request = tuple(atom("raise"), kLines);
-  EXPECT_EQ(TestWorker<Audited>().call(encoded(request)), request);
+  for (const Term& request : {tuple(atom("raise"), kLines), T("samples"), T("{samples}")})
+    EXPECT_EQ(TestWorker<Audited>().call(encoded(request)), request);
 }
 
 TEST(AnEncodedCall, IsPassedOnAsItsCallerHasMadeIt) {

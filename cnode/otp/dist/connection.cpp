@@ -129,10 +129,9 @@ void Connection::handle_refused(Refusal why, ConnectionSink& sink) {
   handle_bad("it is refused, and its head cannot be read: " + head.error(), sink);
 }
 
+// Closes as OTP does, since the frame might have been a monitor or an exit.
 void Connection::handle_bad(const std::string& why, ConnectionSink& sink) {
-  Error error{who() + ": bad message: " + why};
-  if (config_.bad_message == BadMessage::report) return sink.on_bad_message(error);
-  fail(ConnectionFault::bad_message, std::move(error), sink);
+  fail(ConnectionFault::bad_message, Error{who() + ": bad message: " + why}, sink);
 }
 
 void Connection::timeout(Instant now, ConnectionSink& sink) {

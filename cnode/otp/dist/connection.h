@@ -36,14 +36,9 @@ class ConnectionSink {
   virtual void on_control(ControlMessage&& message) = 0;
   // A message has been left out. `head` is what decode_control_head() gives.
   virtual void on_refused(ControlMessage&& head, Refusal why) { (void)head, (void)why; }
-  // With BadMessage::report: a frame was not understood and has been left out.
-  virtual void on_bad_message(const Error& error) { (void)error; }
   // Last. Not after close().
   virtual void on_error(const Error& error) = 0;
 };
-
-// What a frame that cannot be understood does. OTP closes: it might have been a monitor or an exit.
-enum class BadMessage { close, report };
 
 // Why a connection is closed.
 enum class ConnectionFault { none, handshake, handshake_timeout, bad_message, silent, closed_here };
@@ -58,7 +53,6 @@ struct ConnectionConfig {
   Duration tick_time = std::chrono::seconds(60);         // net_ticktime
   std::shared_ptr<MessageBudget> budget;                 // null: one of its own
   Outbox::LaneOf lane_of;                                // empty: each sender has its own
-  BadMessage bad_message = BadMessage::close;
 };
 
 class Connection {

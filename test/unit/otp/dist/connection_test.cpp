@@ -36,7 +36,6 @@ struct Recorder : ConnectionSink {
     told.push_back(std::string("refused ") + name_of(head));
     messages.push_back(std::move(head));
   }
-  void on_bad_message(const Error& error) override { told.push_back("bad " + error.text); }
   void on_error(const Error& error) override { told.push_back("error " + error.text); }
 };
 
@@ -287,22 +286,6 @@ TEST_F(ConnectionPair, AnUnknownControlMessageClosesWithOneLine) {
       Told{
           "error a@127.0.0.1: bad message: control message: unknown operation 99 in a tuple of 1"});
   EXPECT_EQ(b->fault(), ConnectionFault::bad_message);
-}
-
-TEST_F(ConnectionPair, OrIsLeftOutAndReportedWhereThatIsWanted) {
-  config_b.bad_message = BadMessage::report;
-  bring_up();
-  a->outbox().frames() += from_hex(
-      "00000006"
-      "7083680161"
-      "63");
-  a->send(Link{kFrom, kTo});
-  drive();
-  EXPECT_EQ(
-      told_b.told,
-      (Told{"bad a@127.0.0.1: bad message: control message: unknown operation 99 in a tuple of 1",
-            "LINK"}));
-  EXPECT_TRUE(b->up());
 }
 
 TEST_F(ConnectionPair, AMessageOverTheLimitIsRefusedAlone) {

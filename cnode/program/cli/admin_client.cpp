@@ -21,28 +21,6 @@ void warn_of_cookie_once(const std::string& warning) {
 
 }  // namespace
 
-std::variant<EiClient, Refusal> connect(const AdminOptions& options) {
-  const auto name = parse_node_name(options.name);
-  if (!name) return Refusal{ExitStatus::usage, name.error()};
-  const auto cookie = find_cookie(cookie_sources(options.cookie_file), warn_of_cookie_once);
-  if (!cookie) return Refusal{ExitStatus::usage, cookie.error()};
-  const auto port = epmd_port(options.epmd_port);
-  if (!port) return Refusal{ExitStatus::usage, port.error()};
-  std::shared_ptr<Tls> tls;
-  if (!options.tls.empty()) {
-    auto opened = Tls::open(options.tls, [](const std::string&) {});
-    if (!opened) return Refusal{ExitStatus::usage, "--tls " + opened.error()};
-    tls = std::move(*opened);
-  }
-  auto client = EiClient::connect({*name, *cookie, *port, options.node_port, std::move(tls)},
-                                  options.timeout);
-  if (!client && (cookie->starts_with(' ') || cookie->ends_with(' ')))
-    return Refusal{ExitStatus::no_answer,
-                   client.error() + ". The spaces around the cookie count as part of it"};
-  if (!client) return Refusal{ExitStatus::no_answer, client.error()};
-  return std::move(*client);
-}
-
 ExitStatus run_command(const char* name, std::ostream& errors, const std::function<void()>& run) {
   try {
     run();
@@ -54,9 +32,25 @@ ExitStatus run_command(const char* name, std::ostream& errors, const std::functi
 }
 
 EiClient client_for(const AdminOptions& options) {
-  auto connected = connect(options);
-  if (const auto* refusal = std::get_if<Refusal>(&connected)) throw Refusal(*refusal);
-  return std::get<EiClient>(std::move(connected));
+  const auto name = parse_node_name(options.name);
+  if (!name) throw Refusal{ExitStatus::usage, name.error()};
+  const auto cookie = find_cookie(cookie_sources(options.cookie_file), warn_of_cookie_once);
+  if (!cookie) throw Refusal{ExitStatus::usage, cookie.error()};
+  const auto port = epmd_port(options.epmd_port);
+  if (!port) throw Refusal{ExitStatus::usage, port.error()};
+  std::shared_ptr<Tls> tls;
+  if (!options.tls.empty()) {
+    auto opened = Tls::open(options.tls, [](const std::string&) {});
+    if (!opened) throw Refusal{ExitStatus::usage, "--tls " + opened.error()};
+    tls = std::move(*opened);
+  }
+  auto client = EiClient::connect({*name, *cookie, *port, options.node_port, std::move(tls)},
+                                  options.timeout);
+  if (!client && (cookie->starts_with(' ') || cookie->ends_with(' ')))
+    throw Refusal{ExitStatus::no_answer,
+                  client.error() + ". The spaces around the cookie count as part of it"};
+  if (!client) throw Refusal{ExitStatus::no_answer, client.error()};
+  return std::move(*client);
 }
 
 void avoid_new_atoms(EiClient& client, const AdminOptions& options, const Term& typed) {

@@ -6,7 +6,6 @@
 #include <iosfwd>
 #include <optional>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "program/cli/admin_commands.h"
@@ -18,8 +17,6 @@ struct Refusal {
   ExitStatus status;
   std::string why;
 };
-
-std::variant<EiClient, Refusal> connect(const AdminOptions&);
 
 // Runs a command that may throw Refusal. Prints the refusal and returns its status.
 ExitStatus run_command(const char* name, std::ostream& errors, const std::function<void()>& run);

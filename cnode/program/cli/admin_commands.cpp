@@ -22,34 +22,28 @@ bool is_unknown_supervisor(const Term& answer) { return exit_reason(answer).is_a
 using Text = std::function<std::string(const Term&)>;    // of an answer
 using WhyNot = std::function<Refusal(const Term& why)>;  // of {error, Why}
 
-// Calls the function of the command's name. Prints its answer, or one line that says why not.
-ExitStatus ask(std::variant<EiClient, Refusal>& connected, const AdminOptions& options,
-               const std::string& command, const std::vector<Term>& arguments, const Text& text,
-               std::ostream& out, std::ostream& errors, const WhyNot& why_not = as_it_says) {
-  const auto fail = [&](const Refusal& refusal) {
-    errors << "ringnode " << command << ": " << refusal.why << '\n';
-    return refusal.status;
-  };
-  if (const auto* refusal = std::get_if<Refusal>(&connected)) return fail(*refusal);
-  const auto answer =
-      std::get<EiClient>(connected).rpc("supervisorring", command, arguments, options.timeout);
-  if (!answer) return fail({ExitStatus::no_answer, answer.error()});
+// Calls the function of the command's name, and returns its answer. Throws Refusal.
+Term answer_to(EiClient& client, const AdminOptions& options, const std::string& command,
+               const std::vector<Term>& arguments, const WhyNot& why_not = as_it_says) {
+  const auto answer = client.rpc("supervisorring", command, arguments, options.timeout);
+  if (!answer) throw Refusal{ExitStatus::no_answer, answer.error()};
   if (!arguments.empty() && is_unknown_supervisor(*answer))
-    return fail({ExitStatus::usage, options.name + " runs no supervisor " +
-                                        to_text(arguments[0], 200) +
-                                        "; ask a node that does (--name)"});
+    throw Refusal{ExitStatus::usage, options.name + " runs no supervisor " +
+                                         to_text(arguments[0], 200) +
+                                         "; ask a node that does (--name)"};
   if (const auto why = refused(*answer, command + "/" + std::to_string(arguments.size())))
-    return fail({ExitStatus::no_answer, *why});
-  if (answer->is_tagged("error", 2)) return fail(why_not((*answer)[1]));
-  out << text(*answer);
-  return ExitStatus::ok;
+    throw Refusal{ExitStatus::no_answer, *why};
+  if (answer->is_tagged("error", 2)) throw why_not((*answer)[1]);
+  return *answer;
 }
 
-ExitStatus ask(const AdminOptions& options, const std::string& command,
-               const std::vector<Term>& arguments, const Text& text, std::ostream& out,
-               std::ostream& errors, const WhyNot& why_not = as_it_says) {
-  auto connected = admin::connect(options);
-  return ask(connected, options, command, arguments, text, out, errors, why_not);
+// Prints the answer to a command without arguments, or one line that says why there is none.
+ExitStatus ask(const AdminOptions& options, const std::string& command, const Text& text,
+               std::ostream& out, std::ostream& errors, const WhyNot& why_not = as_it_says) {
+  return run_command(command.c_str(), errors, [&] {
+    EiClient client = client_for(options);
+    out << text(answer_to(client, options, command, {}, why_not));
+  });
 }
 
 Text line(std::string text) {
@@ -65,11 +59,10 @@ Text view(bool as_term, std::string (*text)(const Term&)) {
 
 ExitStatus explain(const AdminOptions& options, const std::string& supervisor,
                    const std::string& id, bool as_term, std::ostream& out, std::ostream& errors) {
-  ExitStatus explained = ExitStatus::ok;
-  const ExitStatus identified = run_command("explain", errors, [&] {
+  return run_command("explain", errors, [&] {
     const Term name = supervisor_named(supervisor);
-    std::variant<EiClient, Refusal> connected = client_for(options);
-    const TypedId typed = identify(std::get<EiClient>(connected), options, name, id);
+    EiClient client = client_for(options);
+    const TypedId typed = identify(client, options, name, id);
     if (typed.presence == Presence::unowned) {
       if (as_term) out << to_text(tuple(atom("unowned"), name, typed.id)) << '\n';
       else
@@ -78,13 +71,11 @@ ExitStatus explain(const AdminOptions& options, const std::string& supervisor,
       return;
     }
     // It also tells where an unknown child would run.
-    explained = ask(connected, options, "explain", {name, typed.id}, view(as_term, explain_text),
-                    out, errors);
+    out << view(as_term, explain_text)(answer_to(client, options, "explain", {name, typed.id}));
     const bool is_unknown =
         typed.presence != Presence::ok && typed.presence != Presence::unavailable;
-    if (explained == ExitStatus::ok && is_unknown) throw no_such_id(name, id);
+    if (is_unknown) throw no_such_id(name, id);
   });
-  return identified == ExitStatus::ok ? explained : identified;
 }
 
 ExitStatus plan(const AdminOptions& options, const std::vector<std::string>& without,
@@ -107,19 +98,17 @@ ExitStatus plan(const AdminOptions& options, const std::vector<std::string>& wit
     errors << "ringnode plan: " << *why << '\n';
     return ExitStatus::usage;
   }
-  ExitStatus planned = ExitStatus::ok;
-  const ExitStatus reached = run_command("plan", errors, [&] {
+  return run_command("plan", errors, [&] {
     const Term request = Term::list(std::move(changes));
-    std::variant<EiClient, Refusal> connected = client_for(options, request);
-    planned = ask(connected, options, "plan", {request}, view(as_term, plan_text), out, errors);
+    EiClient client = client_for(options, request);
+    out << view(as_term, plan_text)(answer_to(client, options, "plan", {request}));
   });
-  return reached == ExitStatus::ok ? planned : reached;
 }
 
 ExitStatus print_status(const AdminOptions& options, StatusForm form, std::ostream& out,
                         std::ostream& errors) {
   const auto text = form == StatusForm::json ? json_text : status_text;
-  return ask(options, "status", {}, view(form == StatusForm::term, text), out, errors);
+  return ask(options, "status", view(form == StatusForm::term, text), out, errors);
 }
 
 ExitStatus ready(const AdminOptions& options, std::ostream& out, std::ostream& errors) {
@@ -180,92 +169,84 @@ Left wait_for_end(EiClient& client, const std::string& name, const AdminOptions&
 
 ExitStatus leave(const AdminOptions& options, const LeaveOptions& how, std::ostream& out,
                  std::ostream& errors) {
-  const auto fail = [&](const Refusal& refusal) {
-    errors << "ringnode leave: " << refusal.why << '\n';
-    return refusal.status;
-  };
-  auto connected = admin::connect(options);
-  if (const auto* refusal = std::get_if<Refusal>(&connected)) return fail(*refusal);
-  auto& client = std::get<EiClient>(connected);
-  std::vector<Term> arguments;
-  if (how.forget) arguments.push_back(atom("forget"));
-  if (how.limited) arguments.push_back(tuple(atom("timeout_ms"), integer(how.timeout.count())));
-  const auto before = client.rpc("supervisorring", "status", {}, options.timeout);
-  const std::int64_t ending = before ? children_on(*before, Count::only_here) : 0;
-  // A C node answers at once, a BEAM when it has left.
-  const auto answer = client.rpc("supervisorring", "leave", {Term::list(std::move(arguments))},
-                                 std::max(options.timeout, how.wait));
-  if (!answer) return fail({ExitStatus::no_answer, answer.error()});
-  if (const auto why = refused(*answer, "leave/1")) return fail({ExitStatus::no_answer, *why});
-  if (answer->is_tagged("error", 2) && (*answer)[1].is_tagged("not_handed_off", 2))
-    return fail(
-        {ExitStatus::handoff_failed, options.name + " has left with " + to_text((*answer)[1][1]) +
-                                         " children that were not handed off; see its log"});
-  if (!answer->is_atom("ok")) return fail({ExitStatus::no_answer, why_not_done(*answer)});
-  const Left left = wait_for_end(client, options.name, options, how.wait, out);
-  if (left == Left::not_yet)
-    return fail({ExitStatus::no_answer, options.name + " is leaving, and has not ended after " +
-                                            std::to_string(how.wait.count() / 1000) + " s"});
-  out << options.name << (how.forget ? " has left and forgotten the ring" : " has left")
-      << (left == Left::runs_on ? "; the BEAM itself runs on\n" : "\n");
-  if (ending > 0) out << ending << " children run nowhere now: no other member could take them\n";
-  return ExitStatus::ok;
+  return run_command("leave", errors, [&] {
+    EiClient client = client_for(options);
+    std::vector<Term> arguments;
+    if (how.forget) arguments.push_back(atom("forget"));
+    if (how.limited) arguments.push_back(tuple(atom("timeout_ms"), integer(how.timeout.count())));
+    const auto before = client.rpc("supervisorring", "status", {}, options.timeout);
+    const std::int64_t ending = before ? children_on(*before, Count::only_here) : 0;
+    // A C node answers at once, a BEAM when it has left.
+    const auto answer = client.rpc("supervisorring", "leave", {Term::list(std::move(arguments))},
+                                   std::max(options.timeout, how.wait));
+    if (!answer) throw Refusal{ExitStatus::no_answer, answer.error()};
+    if (const auto why = refused(*answer, "leave/1")) throw Refusal{ExitStatus::no_answer, *why};
+    if (answer->is_tagged("error", 2) && (*answer)[1].is_tagged("not_handed_off", 2))
+      throw Refusal{ExitStatus::handoff_failed,
+                    options.name + " has left with " + to_text((*answer)[1][1]) +
+                        " children that were not handed off; see its log"};
+    if (!answer->is_atom("ok")) throw Refusal{ExitStatus::no_answer, why_not_done(*answer)};
+    const Left left = wait_for_end(client, options.name, options, how.wait, out);
+    if (left == Left::not_yet)
+      throw Refusal{ExitStatus::no_answer, options.name + " is leaving, and has not ended after " +
+                                               std::to_string(how.wait.count() / 1000) + " s"};
+    out << options.name << (how.forget ? " has left and forgotten the ring" : " has left")
+        << (left == Left::runs_on ? "; the BEAM itself runs on\n" : "\n");
+    if (ending > 0) out << ending << " children run nowhere now: no other member could take them\n";
+  });
 }
 
 ExitStatus remove(const AdminOptions& options, const std::string& member, Force force,
                   std::ostream& out, std::ostream& errors) {
-  const auto fail = [&](const Refusal& refusal) {
-    errors << "ringnode remove: " << refusal.why << '\n';
-    return refusal.status;
-  };
-  auto connected = admin::connect(options);
-  if (const auto* refusal = std::get_if<Refusal>(&connected)) return fail(*refusal);
-  auto& client = std::get<EiClient>(connected);
-  auto status = client.rpc("supervisorring", "status", {}, options.timeout);
-  if (!status) return fail({ExitStatus::no_answer, status.error()});
-  const auto lists = [&](std::string_view key) {
-    const Term* const nodes = field(*status, key);
-    return nodes && nodes->is_list() && std::ranges::count(nodes->elements(), atom(member)) > 0;
-  };
-  if (!lists("members") && !(force == Force::yes && lists("voters"))) {
-    client.hide_atoms(true);
-    const auto departed = client.rpc("supervisorring", "cluster",
-                                     {tuple(atom("has_departed"), atom(member))}, options.timeout);
-    if (!departed || !departed->is_atom("true"))
-      return fail({ExitStatus::usage, member + " is no member of the ring of " + options.name});
-    out << member << " is removed from the ring already\n";
-    return ExitStatus::ok;
-  }
-  const bool is_up = lists("up");
-  if (is_up && force == Force::no)
-    return fail({ExitStatus::usage, member + " is up: ringnode leave --forget --name " + member +
-                                        " takes it out, and its children move"});
-  const auto answer =
-      force == Force::yes
-          ? client.rpc("supervisorring", "store", {tuple(atom("remove"), atom(member))},
-                       options.timeout)
-          : client.rpc("Elixir.NanoRing", "del_node", {Term::binary(member)}, options.timeout);
-  if (!answer) return fail({ExitStatus::no_answer, answer.error()});
-  if (answer->is_tagged("error", 2) && (*answer)[1].is_tagged("minority", 3))
-    return fail({ExitStatus::usage, why_not_done(*answer) +
-                                        ": only if the other machines are gone for good, and not "
-                                        "merely out of reach, remove them with --force"});
-  if (!answer->is_atom("ok")) return fail({ExitStatus::usage, why_not_done(*answer)});
-  if (is_up) {
-    out << "the data that " << member << " had on its former disk is given up\n";
-    return ExitStatus::ok;
-  }
-  // The voters change only with a quorum, for which more members may have to be removed.
-  for (const auto until = std::chrono::steady_clock::now() + options.timeout; lists("voters");) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
-    status = client.rpc("supervisorring", "status", {}, options.timeout);
-    if (!status) return fail({ExitStatus::no_answer, status.error()});
-    if (!lists("voters") || std::chrono::steady_clock::now() < until) continue;
-    errors << "warning: " << member << " is a voter until the others have a quorum\n";
-    return ExitStatus::ok;
-  }
-  out << member << " is removed from the ring; if it still runs somewhere, it ends\n";
-  return ExitStatus::ok;
+  return run_command("remove", errors, [&] {
+    EiClient client = client_for(options);
+    auto status = client.rpc("supervisorring", "status", {}, options.timeout);
+    if (!status) throw Refusal{ExitStatus::no_answer, status.error()};
+    const auto lists = [&](std::string_view key) {
+      const Term* const nodes = field(*status, key);
+      return nodes && nodes->is_list() && std::ranges::count(nodes->elements(), atom(member)) > 0;
+    };
+    if (!lists("members") && !(force == Force::yes && lists("voters"))) {
+      client.hide_atoms(true);
+      const auto departed =
+          client.rpc("supervisorring", "cluster", {tuple(atom("has_departed"), atom(member))},
+                     options.timeout);
+      if (!departed || !departed->is_atom("true"))
+        throw Refusal{ExitStatus::usage, member + " is no member of the ring of " + options.name};
+      out << member << " is removed from the ring already\n";
+      return;
+    }
+    const bool is_up = lists("up");
+    if (is_up && force == Force::no)
+      throw Refusal{ExitStatus::usage, member + " is up: ringnode leave --forget --name " + member +
+                                           " takes it out, and its children move"};
+    const auto answer =
+        force == Force::yes
+            ? client.rpc("supervisorring", "store", {tuple(atom("remove"), atom(member))},
+                         options.timeout)
+            : client.rpc("Elixir.NanoRing", "del_node", {Term::binary(member)}, options.timeout);
+    if (!answer) throw Refusal{ExitStatus::no_answer, answer.error()};
+    if (answer->is_tagged("error", 2) && (*answer)[1].is_tagged("minority", 3))
+      throw Refusal{ExitStatus::usage,
+                    why_not_done(*answer) +
+                        ": only if the other machines are gone for good, and not "
+                        "merely out of reach, remove them with --force"};
+    if (!answer->is_atom("ok")) throw Refusal{ExitStatus::usage, why_not_done(*answer)};
+    if (is_up) {
+      out << "the data that " << member << " had on its former disk is given up\n";
+      return;
+    }
+    // The voters change only with a quorum, for which more members may have to be removed.
+    for (const auto until = std::chrono::steady_clock::now() + options.timeout; lists("voters");) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(50));
+      status = client.rpc("supervisorring", "status", {}, options.timeout);
+      if (!status) throw Refusal{ExitStatus::no_answer, status.error()};
+      if (!lists("voters") || std::chrono::steady_clock::now() < until) continue;
+      errors << "warning: " << member << " is a voter until the others have a quorum\n";
+      return;
+    }
+    out << member << " is removed from the ring; if it still runs somewhere, it ends\n";
+  });
 }
 
 namespace {
@@ -295,41 +276,36 @@ std::string why_not_drained(const std::string& name, const Term& why) {
 
 ExitStatus drain(const AdminOptions& options, const DrainOptions& how, std::ostream& out,
                  std::ostream& errors) {
-  const auto fail = [&](const Refusal& refusal) {
-    errors << "ringnode drain: " << refusal.why << '\n';
-    return refusal.status;
-  };
-  auto connected = admin::connect(options);
-  if (const auto* refusal = std::get_if<Refusal>(&connected)) return fail(*refusal);
-  auto& client = std::get<EiClient>(connected);
-  const Term rate = how.rate > 0 ? list({tuple(atom("rate"), integer(how.rate))}) : Term::nil();
-  const auto answer = client.rpc("supervisorring", "drain", {rate}, options.timeout);
-  if (!answer) return fail({ExitStatus::no_answer, answer.error()});
-  if (const auto why = refused(*answer, "drain/1")) return fail({ExitStatus::no_answer, *why});
-  if (answer->is_tagged("error", 2))
-    return fail({ExitStatus::not_drained, why_not_drained(options.name, (*answer)[1])});
-  out << options.name << " is drained: it owns no children\n" << std::flush;
-  const auto until = Clock::now() + how.wait;
-  for (auto next_line = Clock::now() + kProgress; how.wait.count() > 0;) {
-    const auto status = client.rpc("supervisorring", "status", {}, options.timeout);
-    if (!status) return fail({ExitStatus::no_answer, status.error()});
-    const std::int64_t left = children_on(*status);
-    if (left == 0) break;
-    if (Clock::now() >= until)
-      return fail({ExitStatus::not_drained,
-                   std::to_string(left) + " children still run on " + options.name});
-    tell_progress(options.name, left, next_line, out);
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
-  }
-  if (how.wait.count() > 0) out << options.name << ": no child runs there any more\n";
-  return ExitStatus::ok;
+  return run_command("drain", errors, [&] {
+    EiClient client = client_for(options);
+    const Term rate = how.rate > 0 ? list({tuple(atom("rate"), integer(how.rate))}) : Term::nil();
+    const auto answer = client.rpc("supervisorring", "drain", {rate}, options.timeout);
+    if (!answer) throw Refusal{ExitStatus::no_answer, answer.error()};
+    if (const auto why = refused(*answer, "drain/1")) throw Refusal{ExitStatus::no_answer, *why};
+    if (answer->is_tagged("error", 2))
+      throw Refusal{ExitStatus::not_drained, why_not_drained(options.name, (*answer)[1])};
+    out << options.name << " is drained: it owns no children\n" << std::flush;
+    const auto until = Clock::now() + how.wait;
+    for (auto next_line = Clock::now() + kProgress; how.wait.count() > 0;) {
+      const auto status = client.rpc("supervisorring", "status", {}, options.timeout);
+      if (!status) throw Refusal{ExitStatus::no_answer, status.error()};
+      const std::int64_t left = children_on(*status);
+      if (left == 0) break;
+      if (Clock::now() >= until)
+        throw Refusal{ExitStatus::not_drained,
+                      std::to_string(left) + " children still run on " + options.name};
+      tell_progress(options.name, left, next_line, out);
+      std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    }
+    if (how.wait.count() > 0) out << options.name << ": no child runs there any more\n";
+  });
 }
 
 ExitStatus cordon(const AdminOptions& options, std::ostream& out, std::ostream& errors) {
   const auto why_not = [&](const Term& why) {
     return Refusal{ExitStatus::not_drained, why_not_drained(options.name, why)};
   };
-  return ask(options, "cordon", {},
+  return ask(options, "cordon",
              line(options.name + " is cordoned: it keeps its children and gets no new ones\n"), out,
              errors, why_not);
 }
@@ -339,8 +315,7 @@ ExitStatus undrain(const AdminOptions& options, const std::string& command, std:
   const auto why_not = [](const Term& why) {
     return Refusal{ExitStatus::no_answer, as_it_says(why).why};
   };
-  return ask(options, command, {}, line(options.name + " owns children again\n"), out, errors,
-             why_not);
+  return ask(options, command, line(options.name + " owns children again\n"), out, errors, why_not);
 }
 
 }  // namespace supervisorring

@@ -63,18 +63,6 @@ void fuzz_epmd(BytesView bytes, std::size_t piece) {
   });
 }
 
-void fuzz_names(BytesView bytes, std::size_t piece) {
-  EpmdNamesReader reader;
-  in_pieces(bytes, piece, [&](BytesView part) { (void)reader.feed(part).ok(); });
-  const auto answer = reader.closed();
-  if (!answer) return;
-  Bytes text;
-  encode_answer(*answer, text);
-  EpmdNamesReader again;
-  hold(again.feed(text).ok() && again.closed().ok(),
-       "names that were read are written so that they can be read");
-}
-
 struct Sink : ConnectionSink {
   Connection* connection = nullptr;
   NameDecision decision = NameDecision::ok;
@@ -135,7 +123,6 @@ enum Reader : char {
   kEpmdAlive,
   kEpmdPort,
   kEpmdRequest,
-  kEpmdNames,
   kInitiator,
   kAcceptor,
   kConnection,
@@ -176,7 +163,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     case kEpmdAlive: fuzz_epmd<EpmdAliveReader>(bytes, piece); break;
     case kEpmdPort: fuzz_epmd<EpmdPortReader>(bytes, piece); break;
     case kEpmdRequest: fuzz_epmd<EpmdRequestReader>(bytes, piece); break;
-    case kEpmdNames: fuzz_names(bytes, piece); break;
     case kInitiator: fuzz_handshake(HandshakeRole::initiator, bytes, piece); break;
     case kAcceptor: fuzz_handshake(HandshakeRole::acceptor, bytes, piece); break;
     case kConnection: fuzz_connection(bytes, piece); break;
@@ -196,17 +182,14 @@ std::vector<std::string> fuzz_seeds() {
     if (hex.starts_with("70")) seeds.push_back(seed_for(kControl, fuzz::from_hex(hex)));
   seeds.push_back(seed_for(kFrames, stream));
   seeds.push_back(seed_for(kConnection, stream));
-  Bytes alive, port, names, alive_request, port_request, names_request;
+  Bytes alive, port, alive_request, port_request;
   encode_answer(EpmdAliveAnswer{0, 7}, 6, alive);
   encode_answer(EpmdPortAnswer{0, 4000, 77, 6, 6, "a", "extra"}, port);
-  encode_answer(EpmdNamesAnswer{4369, {{"a", 1}, {"b", 65535}}}, names);
   encode_request(EpmdAliveRequest{"a", 4000}, alive_request);
   encode_request(EpmdPortRequest{"a"}, port_request);
-  encode_request(EpmdNamesRequest{}, names_request);
   seeds.push_back(seed_for(kEpmdAlive, alive));
   seeds.push_back(seed_for(kEpmdPort, port));
-  seeds.push_back(seed_for(kEpmdNames, names));
-  for (const Bytes& request : {alive_request, port_request, names_request})
+  for (const Bytes& request : {alive_request, port_request})
     seeds.push_back(seed_for(kEpmdRequest, request));
   // What each side of a handshake that ends well sends.
   Connection a(config(HandshakeRole::initiator), Instant{}),

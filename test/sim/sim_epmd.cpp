@@ -40,15 +40,6 @@ SimEpmd::Answer SimEpmd::answer(std::uint64_t, const EpmdPortRequest& request) {
   return answer;
 }
 
-SimEpmd::Answer SimEpmd::answer(std::uint64_t, const EpmdNamesRequest&) {
-  Answer answer{{}, true};
-  EpmdNamesAnswer names;
-  for (const auto& [name, registration] : names_)
-    names.entries.push_back({name, registration.port});
-  encode_answer(names, answer.bytes);
-  return answer;
-}
-
 void SimEpmd::closed(std::uint64_t connection) {
   readers_.erase(connection);
   std::erase_if(names_, [&](const auto& item) { return item.second.connection == connection; });

@@ -33,7 +33,6 @@ class SimEpmd {
   };
   Answer answer(std::uint64_t connection, const EpmdAliveRequest& request);
   Answer answer(std::uint64_t connection, const EpmdPortRequest& request);
-  Answer answer(std::uint64_t connection, const EpmdNamesRequest& request);
 
   std::map<std::string, Registration> names_;
   std::map<std::uint64_t, EpmdRequestReader> readers_;

@@ -9,7 +9,6 @@ namespace {
 using namespace detail;
 
 enum EpmdTag : std::uint8_t {
-  NAMES_REQ = 110,
   ALIVE2_X_RESP = 118,
   PORT2_RESP = 119,
   ALIVE2_REQ = 120,
@@ -81,8 +80,6 @@ Bytes request_body(const EpmdPortRequest& request) {
   return static_cast<char>(PORT_PLEASE2_REQ) + request.name;
 }
 
-Bytes request_body(const EpmdNamesRequest&) { return Bytes(1, static_cast<char>(NAMES_REQ)); }
-
 }  // namespace
 
 void encode_request(const EpmdRequest& request, Bytes& out) {
@@ -102,13 +99,6 @@ void encode_answer(const EpmdPortAnswer& answer, Bytes& out) {
   out.push_back(static_cast<char>(PORT2_RESP));
   out.push_back(static_cast<char>(answer.result));
   if (answer.result == 0) put_node(out, answer);
-}
-
-void encode_answer(const EpmdNamesAnswer& answer, Bytes& out) {
-  put32(out, answer.epmd_port);
-  for (const auto& entry : answer.entries) {
-    out += "name " + entry.name + " at port " + std::to_string(entry.port) + "\n";
-  }
 }
 
 Result<std::optional<EpmdAliveAnswer>> EpmdAliveReader::feed(BytesView bytes) {
@@ -146,55 +136,6 @@ Result<std::optional<EpmdPortAnswer>> EpmdPortReader::feed(BytesView bytes) {
   if (*size == 0) return std::optional<EpmdPortAnswer>();
   if (rest.size() > *size) return unexpected("nothing after PORT2_RESP", rest.substr(*size));
   return std::optional(std::move(answer));
-}
-
-Result<std::optional<EpmdNamesAnswer>> EpmdNamesReader::feed(BytesView bytes) {
-  if (buffer_.size() + bytes.size() > kMaxEpmdNames) {
-    return Error{"epmd: the answer to NAMES_REQ is over " + std::to_string(kMaxEpmdNames) +
-                 " bytes"};
-  }
-  buffer_.append(bytes);
-  return std::optional<EpmdNamesAnswer>();
-}
-
-namespace {
-
-// "name x at port 4000"
-std::optional<EpmdNamesAnswer::Entry> names_entry(BytesView line) {
-  constexpr BytesView kBefore = "name ", kBetween = " at port ";
-  if (!line.starts_with(kBefore)) return std::nullopt;
-  line.remove_prefix(kBefore.size());
-  const std::size_t at = line.rfind(kBetween);
-  if (at == BytesView::npos || at == 0 || at > kMaxEpmdName) return std::nullopt;
-  const BytesView digits = line.substr(at + kBetween.size());
-  if (digits.empty() || digits.size() > 5) return std::nullopt;
-  std::uint32_t port = 0;
-  for (const char c : digits) {
-    if (c < '0' || c > '9') return std::nullopt;
-    port = port * 10 + static_cast<std::uint32_t>(c - '0');
-  }
-  if (port > 65535) return std::nullopt;
-  return EpmdNamesAnswer::Entry{std::string(line.substr(0, at)), static_cast<std::uint16_t>(port)};
-}
-
-}  // namespace
-
-Result<EpmdNamesAnswer> EpmdNamesReader::closed() {
-  if (buffer_.size() < 4)
-    return Error{"epmd: the answer to NAMES_REQ ended after " + std::to_string(buffer_.size()) +
-                 " bytes"};
-  EpmdNamesAnswer answer;
-  answer.epmd_port = get32(buffer_, 0);
-  BytesView rest = BytesView(buffer_).substr(4);
-  while (!rest.empty()) {
-    const std::size_t end = rest.find('\n');
-    if (end == BytesView::npos) return unexpected("a whole line \"name N at port P\"", rest);
-    auto entry = names_entry(rest.substr(0, end));
-    if (!entry) return unexpected("\"name N at port P\"", rest.substr(0, end));
-    answer.entries.push_back(std::move(*entry));
-    rest.remove_prefix(end + 1);
-  }
-  return answer;
 }
 
 namespace {
@@ -235,10 +176,7 @@ Result<std::optional<EpmdRequest>> EpmdRequestReader::feed(BytesView bytes) {
   switch (byte_at(body, 0)) {
     case ALIVE2_REQ: return decode_alive_request(body);
     case PORT_PLEASE2_REQ: return decode_port_request(body);
-    case NAMES_REQ:
-      if (size != 1) return unexpected("nothing after NAMES_REQ", body);
-      return std::optional<EpmdRequest>(EpmdNamesRequest{});
-    default: return unexpected("ALIVE2_REQ (120), PORT_PLEASE2_REQ (122) or NAMES_REQ (110)", body);
+    default: return unexpected("ALIVE2_REQ (120) or PORT_PLEASE2_REQ (122)", body);
   }
 }
 

@@ -10,7 +10,6 @@
 #include <optional>
 #include <string>
 #include <variant>
-#include <vector>
 
 #include "otp/dist/limits.h"
 #include "supervisorring/result.h"
@@ -35,8 +34,7 @@ struct EpmdAliveRequest {
 struct EpmdPortRequest {  // PORT_PLEASE2_REQ
   std::string name;
 };
-struct EpmdNamesRequest {};  // NAMES_REQ
-using EpmdRequest = std::variant<EpmdAliveRequest, EpmdPortRequest, EpmdNamesRequest>;
+using EpmdRequest = std::variant<EpmdAliveRequest, EpmdPortRequest>;
 
 // ALIVE2_X_RESP, or ALIVE2_RESP of an epmd before OTP 23
 struct EpmdAliveAnswer {
@@ -53,22 +51,12 @@ struct EpmdPortAnswer {
   std::string name;
   std::string extra;
 };
-// NAMES_RESP
-struct EpmdNamesAnswer {
-  std::uint32_t epmd_port = 0;
-  struct Entry {
-    std::string name;
-    std::uint16_t port;
-  };
-  std::vector<Entry> entries;
-};
 
 // Appends a request, length included. REQUIRES: names and extra within the limits.
 void encode_request(const EpmdRequest& request, Bytes& out);
 // Appends an answer, as epmd gives it.
 void encode_answer(const EpmdAliveAnswer& answer, std::uint16_t highest_version, Bytes& out);
 void encode_answer(const EpmdPortAnswer& answer, Bytes& out);
-void encode_answer(const EpmdNamesAnswer& answer, Bytes& out);
 
 // feed() gives nullopt while bytes are missing, then the answer. Error: this is no such answer.
 class EpmdAliveReader {
@@ -82,17 +70,6 @@ class EpmdAliveReader {
 class EpmdPortReader {
  public:
   Result<std::optional<EpmdPortAnswer>> feed(BytesView bytes);
-
- private:
-  Bytes buffer_;
-};
-
-// The answer's end is the end of the connection: closed().
-class EpmdNamesReader {
- public:
-  // Always nullopt; Error: too long
-  Result<std::optional<EpmdNamesAnswer>> feed(BytesView bytes);
-  Result<EpmdNamesAnswer> closed();
 
  private:
   Bytes buffer_;

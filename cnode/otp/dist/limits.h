@@ -47,8 +47,6 @@ inline constexpr std::size_t kMaxHandshakePacket = 1024;
 inline constexpr std::size_t kMaxEpmdName = 255 * 4;
 inline constexpr std::size_t kMaxEpmdExtra = 255 * 4;
 inline constexpr std::size_t kMaxEpmdRequest = 4096;
-// A line for each node: over 10,000 nodes on one host.
-inline constexpr std::size_t kMaxEpmdNames = 1u << 20;
 
 // Of a peer's bytes, in a line of the log.
 inline constexpr std::size_t kMaxShownBytes = 64;

@@ -44,18 +44,10 @@ TEST(EpmdRequests, ALookUpIsWrittenAsOtpWritesIt) {
                           "64657631"));
 }
 
-TEST(EpmdRequests, NamesAreAskedForWithOneByte) {
-  Bytes out;
-  encode_request(EpmdNamesRequest{}, out);
-  EXPECT_EQ(out, from_hex("0001"
-                          "6e"));
-}
-
 TEST(EpmdRequests, EachIsReadBackByteByByte) {
-  Bytes alive, port, names;
+  Bytes alive, port;
   encode_request(EpmdAliveRequest{"cpp1", 4000, EpmdNodeType::normal, 6, 5, "ex"}, alive);
   encode_request(EpmdPortRequest{"dev1"}, port);
-  encode_request(EpmdNamesRequest{}, names);
   const auto a = byte_by_byte<EpmdRequestReader>(alive);
   ASSERT_TRUE(a && *a);
   const auto& request = std::get<EpmdAliveRequest>(**a);
@@ -68,9 +60,6 @@ TEST(EpmdRequests, EachIsReadBackByteByByte) {
   const auto p = byte_by_byte<EpmdRequestReader>(port);
   ASSERT_TRUE(p && *p);
   EXPECT_EQ(std::get<EpmdPortRequest>(**p).name, "dev1");
-  const auto n = byte_by_byte<EpmdRequestReader>(names);
-  ASSERT_TRUE(n && *n);
-  EXPECT_TRUE(std::holds_alternative<EpmdNamesRequest>(**n));
 }
 
 TEST(EpmdRequests, AHostileRequestIsRefused) {
@@ -160,37 +149,6 @@ TEST(EpmdPort, LengthsOverTheLimitAreRefusedBeforeTheirBytesArrive) {
                                      "61"
                                      "ffff")));
   EXPECT_FALSE(EpmdPortReader().feed("x"));
-}
-
-TEST(EpmdNames, LinesAreReadWhenTheConnectionCloses) {
-  Bytes out;
-  encode_answer(EpmdNamesAnswer{4369, {{"dev1", 40001}, {"a at port 3", 40002}}}, out);
-  EpmdNamesReader reader;
-  for (const char c : out) ASSERT_TRUE(reader.feed(BytesView(&c, 1)));
-  const auto answer = reader.closed();
-  ASSERT_TRUE(answer) << answer.error();
-  EXPECT_EQ(answer->epmd_port, 4369u);
-  ASSERT_EQ(answer->entries.size(), 2u);
-  EXPECT_EQ(answer->entries[0].name, "dev1");
-  EXPECT_EQ(answer->entries[0].port, 40001);
-  EXPECT_EQ(answer->entries[1].name, "a at port 3");
-}
-
-TEST(EpmdNames, AnAnswerCutShortOrNoLineIsRefused) {
-  const Bytes port("\0\0\x11\x11", 4);
-  for (const Bytes& bytes :
-       {Bytes(), Bytes("\0\0\x11", 3), port + "name a at port 1", port + "name a at port 65536\n",
-        port + "name  at port 1\n", port + "noise\n", port + "name a at port \n"}) {
-    EpmdNamesReader reader;
-    ASSERT_TRUE(reader.feed(bytes));
-    EXPECT_FALSE(reader.closed()) << bytes;
-  }
-}
-
-TEST(EpmdNames, AnEndlessAnswerIsRefusedAtTheLimit) {
-  EpmdNamesReader reader;
-  EXPECT_TRUE(reader.feed(Bytes(kMaxEpmdNames, 'x')));
-  EXPECT_FALSE(reader.feed("x"));
 }
 
 }  // namespace

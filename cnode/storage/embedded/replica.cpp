@@ -157,7 +157,6 @@ Result<Sequence> Replica::write(Write write, Instant now) {
     return *error;
   if (!change) return Error{change.error()};
   attempt([&] { repairs_.changed(change->key); });
-  if (observer_) observer_(*change);
   // The side rows that another writer has left may be of a write that needed a sync and got none.
   const bool inherits_rows =
       change->base && change->base->writer != writer_ && change->version->side_rows.exist();
@@ -419,16 +418,9 @@ void Replica::fetch_rows(const Member& member, Peer& peer, Instant now) {
 
 // ---- the changes of others -------------------------------------------------------------------
 
-void Replica::replay(const Change& change) {
-  if (change.dot.writer == writer_ || clock().of(change.dot.writer) != change.dot.sequence - 1)
-    return;
-  attempt([&] { apply(change); });
-}
-
 bool Replica::apply(const Change& change) {
   if (!copy_.apply(change)) return false;
   recent_.raise(change.dot);
-  if (observer_) observer_(change);
   return true;
 }
 

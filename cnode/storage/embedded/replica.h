@@ -91,14 +91,10 @@ class Replica {
   void connected(const Member&);
   void disconnected(const Member& member) { peers_.all.erase(member); }
   void received(const Member&, Message, Instant now);
-  // Applies a change that another member has relayed, if it is its writer's next one.
-  void replay(const Change&);
   void written(const std::optional<DiskError>&, Instant now);
   // The horizon stands still while the member cannot acknowledge writes.
   enum class Serves : bool { no, yes };
   void tick(Instant now, Serves = Serves::yes);
-  // The observer sees each change as it is applied.
-  void observe(std::function<void(const Change&)> observer) { observer_ = std::move(observer); }
   void before_change(LocalCopy::Observer observer) { copy_.before_change(std::move(observer)); }
 
   // ---- outputs ---------------------------------------------------------------------------------
@@ -169,7 +165,6 @@ class Replica {
   Instant stepped_at_{};
   Sequence written_at_tick_ = 0;
   std::optional<std::string> corruption_;
-  std::function<void(const Change&)> observer_;
 };
 
 }  // namespace supervisorring::store

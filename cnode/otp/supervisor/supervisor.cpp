@@ -1,4 +1,5 @@
 #include "otp/supervisor/supervisor.h"
+#include "otp/term/answer.h"
 #include "otp/term/reason_text.h"
 
 #include <algorithm>
@@ -13,10 +14,6 @@ namespace {
 
 // Of one that is taken over: leaves room for those that come
 constexpr std::uint64_t kMaxPlace = std::uint64_t{1} << 62;
-
-bool is_quiet(const Term& reason) {
-  return reason.is_atom("normal") || reason.is_atom("shutdown") || reason.is_tagged("shutdown", 2);
-}
 
 Term error(std::string_view reason) { return tuple(atom("error"), atom(reason)); }
 
@@ -195,14 +192,15 @@ void Supervisor::exited(const Term& pid, const Term& reason, Instant now) {
   if (group_stops_.contains(seq)) return ended_in_group(seq, child, reason, now);
   if (lost::is_loss(reason)) return restart_lost(seq, child, reason, handing_off, now);
   const RestartType type = child.spec->restart;
-  if (type == RestartType::permanent || (type == RestartType::transient && !is_quiet(reason))) {
+  if (type == RestartType::permanent ||
+      (type == RestartType::transient && is_abnormal_stop(reason))) {
     report_error("child_terminated", child, reason);
     if (handing_off) return forget(seq, Term(child.spec->id), now);
     if (!back_off(seq, child, reason, CrashLoops::Failed::running, now))
       restart(seq, child, reason, now);
     return;
   }
-  if (!is_quiet(reason)) report_error("child_terminated", child, reason);
+  if (is_abnormal_stop(reason)) report_error("child_terminated", child, reason);
   child_ended_for_good(seq, child, now);
 }
 
@@ -516,7 +514,8 @@ void Supervisor::report_shutdown(const Child& child, const Term& reason) {
                              ? reason.is_atom("killed")
                              : reason.is_atom("shutdown");
   const bool permanent = child.spec->restart == RestartType::permanent;
-  if (!asked_for && (permanent || !is_quiet(reason))) report_error("shutdown_error", child, reason);
+  if (!asked_for && (permanent || is_abnormal_stop(reason)))
+    report_error("shutdown_error", child, reason);
 }
 
 void Supervisor::report_error(std::string_view what, const Child& child, const Term& reason) {

@@ -13,4 +13,9 @@ inline Term exit_reason(const Term& failed) {
   return failed.is_tagged("exit", 2) && failed[1].is_tuple(2) ? failed[1][0] : failed;
 }
 
+inline bool is_abnormal_stop(const Term& reason) {
+  return !reason.is_atom("normal") && !reason.is_atom("shutdown") &&
+         !reason.is_tagged("shutdown", 2);
+}
+
 }  // namespace supervisorring

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <memory>
 
+#include "otp/term/answer.h"
 #include "worker/child/ring_process.h"
 
 namespace supervisorring {
@@ -31,11 +32,8 @@ class Serverrings::Keeper final : public Process {
     if (message.is_tagged("start", 2))
       return start(context, static_cast<std::size_t>(message[1].to_int64()));
     if (!message.is_tagged("EXIT", 3)) return;
-    const Term& reason = message[2];
-    const bool stays_away =
-        reason.is_atom("normal") || reason.is_atom("shutdown") || reason.is_tagged("shutdown", 2);
     const auto pid = std::find(pids_.begin(), pids_.end(), message[1]);
-    if (pid == pids_.end() || stays_away) return;
+    if (pid == pids_.end() || !is_abnormal_stop(message[2])) return;
     start_later(context, static_cast<std::size_t>(pid - pids_.begin()));
   }
 

@@ -1,5 +1,6 @@
 #include "supervision/supervisor/child_exits.h"
 
+#include "otp/term/answer.h"
 #include "otp/term/reason_text.h"
 #include "worker/server/server_layer.h"
 

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "otp/node/system_message.h"
+#include "otp/term/answer.h"
 #include "otp/term/extent.h"
 #include "otp/util/overloaded.h"
 #include "worker/child/name_stand_in.h"
@@ -30,10 +31,6 @@ Term* addressee_of(ChildAction& any) {
 // An Actor answers so if none of its handlers takes the request.
 bool is_refusal(const Term& reply) {
   return reply.is_tagged("error", 2) && reply[1].is_tagged("bad_request", 2);
-}
-
-bool is_quiet(const Term& reason) {
-  return reason.is_atom("normal") || reason.is_atom("shutdown") || reason.is_tagged("shutdown", 2);
 }
 
 }  // namespace
@@ -517,7 +514,7 @@ void NativeChild::perform(ProcessContext& context, const action::End& end) {
   // by its supervisor, which does not know the type of an exception.
   const bool is_news = server() ? began_ && end.reason.is_tagged("bad_state", 2)
                                 : began_ || end.reason.is_tagged("cpp_exception", 2);
-  if (is_news && !is_quiet(end.reason))
+  if (is_news && is_abnormal_stop(end.reason))
     context.log(LogLevel::error, describe() + " ended: " + end.text);
   finish_end(context);
 }

@@ -129,11 +129,6 @@ WallMs wall_time(const ChildStrand& strand) {
   return WallMs{exact_wall_time(strand) / std::chrono::milliseconds(1)};
 }
 
-bool is_abnormal_stop(const Term& reason) {
-  return !reason.is_atom("normal") && !reason.is_atom("shutdown") &&
-         !reason.is_tagged("shutdown", 2);
-}
-
 // ---- activation ------------------------------------------------------------------------------
 
 Term ServerLayer::current_state(GenServer& worker) {

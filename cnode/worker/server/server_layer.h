@@ -32,8 +32,6 @@ WallMs wall_time(const ChildStrand&);
 // Returns the same, or the clock of a sandbox. Deadlines never go by that.
 std::chrono::microseconds timer_time(const ChildStrand&);
 
-bool is_abnormal_stop(const Term& reason);
-
 // A function of durable::after_save().
 struct AfterSave {
   std::shared_ptr<GenServer> replaced;  // It may refer to this object, which has a successor now.

@@ -4,6 +4,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "otp/term/answer.h"
 #include "otp/term/reason_text.h"
 #include "supervisorring/actor_base.h"
 #include "worker/child/child_strand.h"

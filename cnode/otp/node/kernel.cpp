@@ -4,6 +4,7 @@
 
 #include "otp/node/port_link.h"
 #include "otp/node/services.h"
+#include "otp/term/hash_seed.h"
 #include "supervisorring/exit_status.h"
 
 namespace supervisorring {
@@ -27,14 +28,7 @@ Kernel::Kernel(NodeConfig config_in, WorkerPool* workers_in)
 
 Kernel::~Kernel() = default;
 
-// splitmix64
-std::uint64_t Kernel::random() {
-  random_state_ += 0x9E3779B97F4A7C15ull;
-  std::uint64_t z = random_state_;
-  z = (z ^ (z >> 30)) * 0xBF58476D1CE4E5B9ull;
-  z = (z ^ (z >> 27)) * 0x94D049BB133111EBull;
-  return z ^ (z >> 31);
-}
+std::uint64_t Kernel::random() { return detail::splitmix64(random_state_); }
 
 void Kernel::log(LogLevel level, std::string text) {
   recent_log.add(time.wall, level, text);

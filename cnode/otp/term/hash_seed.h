@@ -14,6 +14,14 @@ std::uint64_t choose_hash_seed();
 
 namespace detail {
 
+// Advances the state, and returns the next random number.
+inline std::uint64_t splitmix64(std::uint64_t& state) {
+  std::uint64_t z = state += 0x9E3779B97F4A7C15ull;
+  z = (z ^ (z >> 30)) * 0xBF58476D1CE4E5B9ull;
+  z = (z ^ (z >> 27)) * 0x94D049BB133111EBull;
+  return z ^ (z >> 31);
+}
+
 extern constinit std::uint64_t hash_factor;  // odd
 // Sets hash_factor, and returns what hashes begin with.
 std::uint64_t seed_hashes();

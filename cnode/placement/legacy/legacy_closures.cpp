@@ -4,6 +4,7 @@
 
 #include "cluster/member/requests.h"
 #include "otp/term/answer.h"
+#include "otp/term/big_endian.h"
 #include "otp/term/tags.h"
 #include "supervisorring/external_format.h"
 
@@ -16,13 +17,6 @@ constexpr std::size_t kFunTermsAt = 1 + 4 + 1 + 16 + 4 + 4;
 constexpr std::size_t kArityAt = 5, kUniqAt = 6, kIndexAt = 22, kNumFreeAt = 26;
 constexpr std::size_t kFreeVariables = 2;    // [Sup, Id] or [Sup, Spec]
 constexpr std::size_t kTermsBeforeFree = 4;  // module, OldIndex, OldUniq, pid
-
-std::uint32_t number_at(BytesView bytes, std::size_t at) {
-  std::uint32_t value = 0;
-  for (std::size_t i = at; i < at + 4; ++i)
-    value = value << 8 | static_cast<unsigned char>(bytes[i]);
-  return value;
-}
 
 void executed(ProcessContext& context, const Term& from, const Term& result) {
   context.send(from[0], tuple(from[1], atom("executed"), result));
@@ -47,7 +41,8 @@ std::optional<LegacyClosure> read_legacy_closure(const Term& fun) {
   const BytesView bytes = fun.bytes();
   if (bytes.size() < kFunTermsAt || static_cast<unsigned char>(bytes[0]) != detail::NEW_FUN_EXT)
     return std::nullopt;
-  if (bytes[kArityAt] != 0 || number_at(bytes, kNumFreeAt) != kFreeVariables) return std::nullopt;
+  if (bytes[kArityAt] != 0 || detail::get32(bytes, kNumFreeAt) != kFreeVariables)
+    return std::nullopt;
   // The rest are terms, one after the other: read them as the elements of one tuple.
   Bytes elements;
   elements += static_cast<char>(detail::SMALL_TUPLE_EXT);
@@ -58,7 +53,7 @@ std::optional<LegacyClosure> read_legacy_closure(const Term& fun) {
   const auto free = decoded->term.elements().subspan(kTermsBeforeFree);
   return LegacyClosure{decoded->term[0],
                        std::string(bytes.substr(kUniqAt, 16)),
-                       number_at(bytes, kIndexAt),
+                       detail::get32(bytes, kIndexAt),
                        {free.begin(), free.end()}};
 }
 

@@ -320,6 +320,12 @@ Stamp LwwSet::newest() const {
   return newest;
 }
 
+std::vector<Term> LwwSet::ascending() const {
+  std::vector<Term> all = members();
+  std::ranges::reverse(all);
+  return all;
+}
+
 std::vector<Term> LwwSet::members() const {
   std::vector<Term> members;
   members.reserve(names());

@@ -141,6 +141,7 @@ class LwwSet {
   Stamp newest() const;  // of all elements
   // In descending order of terms, as LWWElemSet.to_list/1 gives.
   std::vector<Term> members() const;
+  std::vector<Term> ascending() const;                 // the members
   std::size_t names() const { return known_.size(); }  // elements ever used
   // {Element, Stamps} of each, in an order that means nothing.
   const std::vector<TermTable<Stamps>::Item>& entries() const { return known_.items(); }

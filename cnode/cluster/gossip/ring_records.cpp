@@ -9,16 +9,6 @@ namespace supervisorring {
 
 using namespace membership;
 
-namespace {
-
-std::vector<Term> ascending(const LwwSet& set) {
-  std::vector<Term> members = set.members();
-  std::ranges::reverse(members);
-  return members;
-}
-
-}  // namespace
-
 RingRecords::RingRecords(MemberState& me, const HashAgreement& hashing,
                          const MembershipConfig& config)
     : me_(me),
@@ -34,8 +24,8 @@ RingRecords::RingRecords(MemberState& me, const HashAgreement& hashing,
 }
 
 void RingRecords::resume() {
-  me_.recorded_nodes = ascending(me_.nodes);
-  me_.recorded_up = ascending(me_.up);
+  me_.recorded_nodes = me_.nodes.ascending();
+  me_.recorded_up = me_.up.ascending();
 }
 
 std::optional<std::vector<Term>> RingRecords::record(const std::string& why) {
@@ -51,7 +41,7 @@ std::optional<std::vector<Term>> RingRecords::record(const std::string& why) {
 }
 
 void RingRecords::note_changed(const std::string& why) {
-  std::vector<Term> now_nodes = ascending(me_.nodes), now_up = ascending(me_.up), changed;
+  std::vector<Term> now_nodes = me_.nodes.ascending(), now_up = me_.up.ascending(), changed;
   const auto tell = [&](const std::vector<Term>& of, const std::vector<Term>& but,
                         const char* state) {
     std::vector<Term> members;

@@ -119,7 +119,6 @@ struct SupervisionState {
 
   SupervisorState* find(const Term& name) const { return supervisors.find(name); }
   const PeerInfo* peer(const Term& node) const { return peers.find(node); }
-  bool is_ours(const Term& node) const { return peers.is_ours(node, views.view()); }
 };
 
 }  // namespace supervisorring

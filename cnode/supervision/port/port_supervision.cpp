@@ -57,12 +57,6 @@ ChildFaults::Concern concern_of(SupervisionState& all, const ChildKey& child) {
   return has_class_of(all, sup, child) ? own_build : none;
 }
 
-std::vector<Term> ascending(const LwwSet& set) {
-  std::vector<Term> members = set.members();
-  std::reverse(members.begin(), members.end());
-  return members;
-}
-
 }  // namespace
 
 std::optional<MembershipConfig::Sets> kept_sets(const PortAttach& attach) {
@@ -284,8 +278,8 @@ void PortSupervision::send_ring(const Membership& core) {
 void PortSupervision::ring_changed(const RingChange& seen) {
   RingChange change = seen;
   if (const auto before = std::exchange(before_, std::nullopt)) {
-    change.old_nodes = ascending(before->nodes);
-    change.old_up = ascending(before->up);
+    change.old_nodes = before->nodes.ascending();
+    change.old_up = before->up.ascending();
   }
   const auto notify = [this](const char* to, Term event) {
     events_.push_back(tuple(atom("notify"), atom(to), std::move(event)));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
+#include <ranges>
 #include <string_view>
 #include <utility>
 
@@ -42,9 +43,7 @@ struct StatusPart {
     return all;
   }
   std::vector<std::string> texts() const {
-    std::vector<std::string> all;
-    for (const StatusPart& item : items()) all.push_back(item.text());
-    return all;
+    return std::ranges::to<std::vector>(items() | std::views::transform(&StatusPart::text));
   }
   bool has(const Term& element) const {
     return term.is_list() && std::ranges::count(term.elements(), element) > 0;

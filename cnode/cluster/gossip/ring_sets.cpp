@@ -1,6 +1,7 @@
 #include "cluster/gossip/ring_sets.h"
 
 #include <algorithm>
+#include <ranges>
 
 namespace supervisorring {
 
@@ -14,9 +15,7 @@ bool has_room_for(const LwwSet& ours, const LwwSet& theirs) {
 }
 
 LwwSet known_of(const LwwSet& ours, const LwwSet& theirs) {
-  std::vector<Term> names;
-  for (const auto& [name, stamps] : theirs.entries()) names.push_back(name);
-  return ours.only(names);
+  return ours.only(std::ranges::to<std::vector>(std::views::keys(theirs.entries())));
 }
 
 // A remover whose clock is behind takes the next microsecond, so a departure leaves that one out.

@@ -324,8 +324,7 @@ std::vector<std::pair<Term, Term>> Ring::members_that_share_a_point() const {
       continue;
     std::pair<Term, Term> pair{members_[places_[i - 1] >> kNumberBits],
                                members_[places_[i] >> kNumberBits]};
-    if (std::find(pairs.begin(), pairs.end(), pair) == pairs.end())
-      pairs.push_back(std::move(pair));
+    if (!std::ranges::contains(pairs, pair)) pairs.push_back(std::move(pair));
   }
   return pairs;
 }

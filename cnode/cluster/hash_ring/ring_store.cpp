@@ -21,10 +21,8 @@ std::size_t hash_of(const std::vector<Term>& members) {
 std::shared_ptr<const Ring> make(const std::vector<Term>& members, std::shared_ptr<const Ring> ring,
                                  const std::vector<Term>& near_members, PointCache& points) {
   std::vector<Term> gone, come;
-  std::set_difference(near_members.begin(), near_members.end(), members.begin(), members.end(),
-                      std::back_inserter(gone), precedes);
-  std::set_difference(members.begin(), members.end(), near_members.begin(), near_members.end(),
-                      std::back_inserter(come), precedes);
+  std::ranges::set_difference(near_members, members, std::back_inserter(gone), precedes);
+  std::ranges::set_difference(members, near_members, std::back_inserter(come), precedes);
   if (gone.size() + come.size() > kMergedOneByOne) return Ring::make(members, &points);
   for (const Term& member : gone) ring = ring->without(member);
   for (const Term& member : come) ring = ring->with(member, &points);

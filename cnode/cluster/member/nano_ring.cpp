@@ -207,8 +207,7 @@ void NanoRingProcess::perform(ProcessContext& context, membership::Log& effect) 
 void NanoRingProcess::warn_of_shared_points(ProcessContext& context) {
   auto pairs = shared_->view.ring()->members_that_share_a_point();
   for (const auto& pair : pairs) {
-    if (std::find(shared_points_.begin(), shared_points_.end(), pair) != shared_points_.end())
-      continue;
+    if (std::ranges::contains(shared_points_, pair)) continue;
     context.log(LogLevel::warning, to_text(pair.first) + " and " + to_text(pair.second) +
                                        " have a point of the ring in common: members that run the "
                                        "Elixir library hang while both are up");

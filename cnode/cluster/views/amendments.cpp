@@ -1,6 +1,7 @@
 #include "cluster/views/amendments.h"
 
 #include <algorithm>
+#include <ranges>
 #include <tuple>
 
 namespace supervisorring {
@@ -17,9 +18,7 @@ void Amendments::installed(ViewNumber number, const ViewScope& scope) {
 
 ViewScope Amendments::pending() const {
   if (all_changed_after_ >= base_) return kAllSupervisors;
-  SupervisorSet supervisors;
-  for (const auto& [supervisor, promised] : pending_) supervisors.insert(supervisor);
-  return supervisors;
+  return std::ranges::to<SupervisorSet>(std::views::keys(pending_));
 }
 
 ViewNumber Amendments::number_for(const Term& supervisor) const {

@@ -1,6 +1,7 @@
 #include "cluster/views/view.h"
 
 #include <algorithm>
+#include <ranges>
 
 namespace supervisorring {
 
@@ -66,9 +67,7 @@ const View::Member* View::find(const Term& node) const {
 }
 
 NodeSet View::nodes() const {
-  NodeSet nodes;
-  for (const Member& member : members) nodes.insert(nodes.end(), member.node);
-  return nodes;
+  return std::ranges::to<NodeSet>(members | std::views::transform(&Member::node));
 }
 
 NodeSet View::runners(const Term& supervisor) const {

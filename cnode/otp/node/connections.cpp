@@ -488,8 +488,7 @@ void Connections::check_attempts() {
                       remote->state == Remote::State::waiting;
     if (!over) late.push_back(remote);
   }
-  std::sort(late.begin(), late.end(),
-            [](const Remote* a, const Remote* b) { return a->name < b->name; });
+  std::ranges::sort(late, {}, &Remote::name);
   for (Remote* const remote : late) {
     const std::string why = "no connection within the set-up time";
     if (remote->state == Remote::State::yielding) begin_lookup(*remote);

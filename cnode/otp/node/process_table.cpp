@@ -1,6 +1,7 @@
 #include "otp/node/process_table.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "otp/node/limits.h"
 
@@ -70,16 +71,12 @@ std::vector<ProcessEntry*> ProcessTable::in_order() {
   std::vector<ProcessEntry*> all;
   all.reserve(entries_.size());
   for_each([&](ProcessEntry& entry) { all.push_back(&entry); });
-  std::sort(all.begin(), all.end(),
-            [](const ProcessEntry* a, const ProcessEntry* b) { return a->number < b->number; });
+  std::ranges::sort(all, {}, &ProcessEntry::number);
   return all;
 }
 
 std::vector<Term> ProcessTable::names() const {
-  std::vector<Term> all;
-  all.reserve(names_.size());
-  for (const auto& [name, entry] : names_) all.push_back(name);
-  return in_term_order(std::move(all));
+  return in_term_order(std::ranges::to<std::vector>(std::views::keys(names_)));
 }
 
 }  // namespace supervisorring

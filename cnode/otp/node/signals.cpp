@@ -19,8 +19,7 @@ auto in_order_of_creation(const Map& map, Wanted&& wanted) {
   std::vector<const typename Map::value_type*> items;
   for (const auto& item : map)
     if (wanted(item)) items.push_back(&item);
-  std::sort(items.begin(), items.end(),
-            [](const auto* a, const auto* b) { return a->second.order < b->second.order; });
+  std::ranges::sort(items, {}, [](const auto* item) { return item->second.order; });
   return items;
 }
 template <class Map>

@@ -27,10 +27,6 @@ std::span<const Term> list_of(const Term& map, std::string_view key) {
   return value != nullptr && value->is_list() ? value->elements() : std::span<const Term>{};
 }
 
-bool holds(std::span<const Term> list, const Term& element) {
-  return std::find(list.begin(), list.end(), element) != list.end();
-}
-
 std::int64_t number_of(const Term& map, std::string_view key) {
   const Term* value = field(map, key);
   return value == nullptr ? 0 : value->as_int64().value_or(0);
@@ -156,17 +152,17 @@ std::string members(const Term& status) {
   std::string text =
       "\nmembers: " + std::to_string(up.size()) + " of " + std::to_string(all.size()) + " up\n";
   for (const Term& member : all) {
-    const bool is_up = holds(up, member);
+    const bool is_up = std::ranges::contains(up, member);
     text += "  " + pad(shown(member), width) +
-            (is_up                                    ? "  up    "
-             : holds(list_of(status, "left"), member) ? "  left"
-                                                      : "  down");
+            (is_up                                                    ? "  up    "
+             : std::ranges::contains(list_of(status, "left"), member) ? "  left"
+                                                                      : "  down");
     const Term* share = shares != nullptr && shares->is_map() ? shares->find(member) : nullptr;
     if (is_up && share != nullptr && share->is_real()) text += share_text(share->to_double());
-    if (holds(list_of(status, "drained"), member)) text += "  drained";
-    if (holds(list_of(status, "cordoned"), member)) text += "  cordoned";
+    if (std::ranges::contains(list_of(status, "drained"), member)) text += "  drained";
+    if (std::ranges::contains(list_of(status, "cordoned"), member)) text += "  cordoned";
     if (self != nullptr && member == *self) text += "  this node";
-    else if (is_up && !holds(connected, member)) text += "  not connected";
+    else if (is_up && !std::ranges::contains(connected, member)) text += "  not connected";
     text += '\n';
   }
   return text;
@@ -250,7 +246,7 @@ std::string supervisor(const Term& one, bool is_served) {
     if (const Term* const id = field(child, "id")) failing.push_back(*id);
   }
   for (const Term& pending : list_of(one, "pending"))
-    if (pending.is_tuple(2) && !holds(failing, pending[0]))
+    if (pending.is_tuple(2) && !std::ranges::contains(failing, pending[0]))
       text += "  " + shown(pending[0]) + ": " + shown(pending[1]) + "\n";
   return text;
 }

@@ -23,7 +23,7 @@
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 %% Asked of members by clients and C++ nodes.
 -export([locate/2, place/2, definition/1, store/1, stored_page/2, may_repeat/2]).
--export([cluster/1, keep_child/3, forget_child/2, states_page/2, carry_out_removal/2]).
+-export([cluster/1, keep_child/3, forget_child/2, states_page/2, carry_out_removal/2, cast_all/2]).
 -export([find_id/2, ask_encoded/2, call_outcomes/2, is_serving/0, owners/1, stay_in_cluster/1]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
@@ -231,6 +231,12 @@ cast(Sup, Id, Request, Given) ->
             Wrapped = supervisorring_meta:wrap_cast(Meta, Request),
             supervisorring_sandbox_owner:cast({Sup, Id}, Wrapped, Sandbox)
     end.
+
+%% @private For a C++ child, whose last cast went to that child (cnode/worker/child/outlet.h).
+-spec cast_all(child_name(), [{supervisorring_meta:meta(), Request :: term()}]) -> boolean().
+cast_all({Sup, _Id} = Name, Casts) ->
+    supervisorring_test_scope:sandbox(Sup) =:= none andalso
+        supervisorring_cast_queue:send_together(Name, Casts).
 
 note_callers({Sup, _Id} = Name, {'$gen_cast', Request}) ->
     case supervisorring_on_demand:may_be(Sup) of

@@ -9,7 +9,7 @@
 %% hundreds of unreachable children delay their caller's other casts (supervisorring_cast_pacer).
 -module(supervisorring_cast_queue).
 
--export([new/0, cast/3, hold/3, is_holding/1, await/2]).
+-export([new/0, cast/3, hold/3, is_holding/1, await/2, send_together/2]).
 
 %% Only the caller raises the count, and the courier ends when it has lowered it to 0.
 -record(queue, {key :: {Caller :: pid(), supervisorring:child_name()},
@@ -177,7 +177,8 @@ gather(Room) ->
 
 deliver_all(Name, Gathered) ->
     {Unheld, Last} = lists:splitwith(fun({_, _, Held}) -> Held =:= 0 end, Gathered),
-    Singly = case send_together(Name, [Request || {Request, _, _} <- Unheld]) of
+    Casts = [supervisorring_meta:unwrap_cast(Request) || {Request, _, _} <- Unheld],
+    Singly = case send_together(Name, Casts) of
                  true -> Last;
                  false -> Gathered
              end,
@@ -185,14 +186,15 @@ deliver_all(Name, Gathered) ->
     length(Gathered).
 
 %% Returns false if the gate has taken none, as that of release 0.9 never does.
+-spec send_together(supervisorring:child_name(), [{supervisorring_meta:meta(), term()}]) ->
+          boolean().
 send_together(_Name, []) ->
     true;
 send_together(Name, Casts) ->
     supervisorring_last_calls:searching(fun() ->
         Pid = supervisorring_places:pid(Name),
-        is_pid(Pid) andalso lists:member(node(Pid), nodes(connected)) andalso
-            supervisorring_liveness:is_known_up(node(Pid)) andalso
-            ask_gate(node(Pid), Name, lists:map(fun supervisorring_meta:unwrap_cast/1, Casts))
+        is_pid(Pid) andalso lists:member(node(Pid), nodes([this, connected])) andalso
+            supervisorring_liveness:is_known_up(node(Pid)) andalso ask_gate(node(Pid), Name, Casts)
     end).
 
 ask_gate(Node, {Sup, Id} = Name, Casts) ->

@@ -9,6 +9,7 @@
 #include "api/calls/retried_call.h"
 #include "api/calls/server_call.h"
 #include "cluster/crdt/mutation.h"
+#include "otp/term/answer.h"
 #include "placement/watches/availability.h"
 
 namespace supervisorring {
@@ -20,6 +21,7 @@ constexpr Duration kFirstPause = std::chrono::milliseconds(10);
 constexpr Duration kNoSignOfLife = std::chrono::seconds(2);
 // The owner may take 10 s for a start, and the list of children is written after that.
 constexpr std::chrono::seconds kAtHostTimeout{25};
+constexpr std::chrono::seconds kCastAllTimeout{5};  // as for one cast
 
 class ChildCall final : public RetriedCall {
  public:
@@ -253,6 +255,27 @@ void begin_cast(ProcessContext& context, CallParts parts, const std::vector<Term
     done(RpcError{atom("error"), atom("system_limit")});
 }
 
+// Returns false if the child's gate has taken none, as that of release 0.9 never does.
+void cast_all(ProcessContext& context, RemoteSupervisors& remote,
+              const std::vector<Term>& arguments, const RpcDone& done) {
+  const auto place = remote.place(arguments[0]);
+  if (!place || !remote.is_known_up(place->pid.node(), context.time().now))
+    return done(Term::boolean(false));
+
+  const Term node = place->pid.node();
+  const auto answered = [&remote, node, done](ProcessContext& own, const CallResult& answer) {
+    const Term reason = exit_reason(answer.value);
+    const bool is_undefined = reason.is_tagged("exception", 3) && reason[1].is_atom("undef");
+    if (is_undefined || reason.is_atom("noproc")) return done(Term::boolean(false));
+    if (!answer.ok) return done(RpcError{atom("exit"), reason});
+
+    remote.note_reply(node, own.time().now);
+    done(answer.value);
+  };
+  context.erpc(node, atom("supervisorring_gate"), atom("cast_all"), arguments, kCastAllTimeout,
+               answered);
+}
+
 }  // namespace
 
 void define_call(Node& node, const Supervisors& supervisors, OwnerResolver& resolver,
@@ -284,6 +307,11 @@ void define_call(Node& node, const Supervisors& supervisors, OwnerResolver& reso
       [&supervisors, &resolver, remote](ProcessContext& context, const std::vector<Term>& arguments,
                                         const RpcDone& done) {
         begin_cast(context, {supervisors, resolver, *remote}, arguments, done);
+      });
+  node.define_function(
+      "supervisorring", "cast_all", 2,
+      [remote](ProcessContext& context, const std::vector<Term>& arguments, const RpcDone& done) {
+        cast_all(context, *remote, arguments, done);
       });
   define_call_outcomes(node, supervisors);
   define_relay(node, supervisors);

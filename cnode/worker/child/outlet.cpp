@@ -1,13 +1,16 @@
 #include "worker/child/outlet.h"
 
+#include <ranges>
+
 #include "otp/term/answer.h"
+#include "otp/term/extent.h"
 #include "otp/term/failure_summary.h"
 #include "worker/server/request_meta.h"
 
 namespace supervisorring {
 namespace {
 
-constexpr std::size_t kMaxInOutlet = 10'000, kPublishedAtOnce = 256;
+constexpr std::size_t kMaxInOutlet = 10'000, kSentAtOnce = 256, kBatchBytes = 1 << 20;
 // A cast gives up by itself after 5 s.
 constexpr Duration kOutletTimeout = std::chrono::seconds(10);
 constexpr Duration kOutletWarnsEvery = std::chrono::seconds(10);
@@ -34,7 +37,7 @@ void Outlet::go_on(ProcessContext& context) {
     }
 
     std::vector<Term> messages{first->message};
-    for (; !waiting_.empty() && messages.size() < kPublishedAtOnce; waiting_.pop_front()) {
+    for (; !waiting_.empty() && messages.size() < kSentAtOnce; waiting_.pop_front()) {
       const auto* const next = std::get_if<child_action::Publish>(&waiting_.front());
       if (next == nullptr || next->topic != first->topic) break;
       messages.push_back(next->message);
@@ -49,14 +52,52 @@ void Outlet::go_on(ProcessContext& context) {
 void Outlet::cast(ProcessContext& context, const child_action::CastChild& cast) {
   const Term options =
       cast.meta.is_nil() ? Term() : list({tuple(atom("meta"), request_meta::to_map(cast.meta))});
+  if (refused_ > 0) --refused_;
+
+  const auto sent = [this, child = tuple(cast.supervisor, cast.id)](ProcessContext& own,
+                                                                    const CallResult& result) {
+    if (result.ok) return cast_more(own, child);
+    warn(own, "a cast to " + to_text(child, 300), exit_reason(result.value));
+    go_on(own);
+  };
   context.erpc(context.node_name(), atom("supervisorring"), atom("cast"),
-               {cast.supervisor, cast.id, cast.request, options}, kOutletTimeout,
-               [this, cast](ProcessContext& own, const CallResult& result) {
-                 if (!result.ok)
-                   warn(own, "a cast to " + to_text(tuple(cast.supervisor, cast.id), 300),
-                        exit_reason(result.value));
-                 go_on(own);
-               });
+               {cast.supervisor, cast.id, cast.request, options}, kOutletTimeout, sent);
+}
+
+void Outlet::cast_more(ProcessContext& context, const Term& child) {
+  std::vector<Term> casts = refused_ == 0 ? next_casts_to(child) : std::vector<Term>();
+  if (casts.empty()) return go_on(context);
+
+  const auto sent = [this, child, count = casts.size()](ProcessContext& own,
+                                                        const CallResult& result) {
+    if (result.ok && result.value.is_atom("false")) {
+      refused_ = count;
+      return go_on(own);
+    }
+    // After a failure they may have arrived.
+    waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(count));
+    if (result.ok) return cast_more(own, child);
+    warn(own, "a cast to " + to_text(child, 300), exit_reason(result.value));
+    go_on(own);
+  };
+  context.erpc(context.node_name(), atom("supervisorring"), atom("cast_all"),
+               {child, Term::list(std::move(casts))}, kOutletTimeout, sent);
+}
+
+// Returns {Meta | none, Request} for each. One that a node may refuse goes alone, and fails alone.
+std::vector<Term> Outlet::next_casts_to(const Term& child) const {
+  std::vector<Term> casts;
+  std::size_t bytes = 0;
+  for (const Item& item : waiting_ | std::views::take(kSentAtOnce)) {
+    const auto* const cast = std::get_if<child_action::CastChild>(&item);
+    if (cast == nullptr || cast->supervisor != child[0] || cast->id != child[1]) break;
+
+    const TermExtent extent = measure(cast->request);
+    bytes += extent.elements + extent.binary_bytes;
+    if (bytes > kBatchBytes || too_deep_to_share(extent) || beyond_some_otp(extent)) break;
+    casts.push_back(tuple(cast->meta.is_nil() ? atom("none") : cast->meta, cast->request));
+  }
+  return casts;
 }
 
 // Not all BEAMs may run the scope or the PubSub. After any other failure, the messages may have

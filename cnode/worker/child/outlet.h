@@ -1,7 +1,8 @@
 // Outlet: passes on what a C++ child casts by id or publishes, in its order and at most once.
 //
 // Each takes a request to a node, and requests may overtake each other. So only one is open at a
-// time, and the child's other requests wait behind what it has emitted before them.
+// time, and the child's other requests wait behind what it has emitted before them. The casts that
+// have gathered meanwhile for the same child share a request, and so do messages to one topic.
 #pragma once
 
 #include <deque>
@@ -30,6 +31,9 @@ class Outlet {
  private:
   void go_on(ProcessContext&);
   void cast(ProcessContext&, const child_action::CastChild&);
+  // Goes on after a cast to that child, whose place this node has therefore cached.
+  void cast_more(ProcessContext&, const Term& child);
+  std::vector<Term> next_casts_to(const Term& child) const;
   void publish(ProcessContext&, const Term& topic, const Term& messages, std::vector<Term> beams,
                const Term& why_not);
   void warn(ProcessContext&, const std::string& what, const Term& reason);
@@ -38,7 +42,8 @@ class Outlet {
   const SupervisedChild child_;
   const ProcessWork emptied_;
   std::deque<Item> waiting_;
-  bool is_busy_ = false;  // A request is open. Nothing waits otherwise.
+  bool is_busy_ = false;     // A request is open. Nothing waits otherwise.
+  std::size_t refused_ = 0;  // So many of the next casts go singly, since their batch was refused.
   Instant next_warning_{};
 };
 

@@ -16,6 +16,7 @@ all() -> [{group, ring}, {group, no_ring}].
 
 groups() ->
     [{ring, [casts_keep_their_order, casts_without_waiting_keep_their_order,
+             casts_keep_their_order_in_handoffs, the_casts_of_a_sandbox_stay_in_it,
              trades_are_published_after_their_save,
              an_operator_replaces_a_state, a_saved_message_may_lack_a_field,
              a_refused_message_leaves_the_object, late_messages_are_a_backlog,
@@ -51,6 +52,37 @@ casts_keep_their_order(Config) ->
     on_each_host(Config, fun(Sup) ->
         [?assertEqual(lists:seq(1, 300), call(Sup, casting, {fan_out, To, {from, Sup}, 300}))
          || {To, _} <- ?HOSTS]
+    end).
+
+%% A batch that meets a handoff is refused, and its casts go singly.
+casts_keep_their_order_in_handoffs(Config) ->
+    Beam = proplists:get_value(member, Config),
+    server_kit:supervise(Beam, [{name, moving}, {on_demand, book}]),
+    server_kit:c_node("y", ["a"], [moving], [], Config),
+    server_kit:await_owners(Beam, moving, ["a", "y"]),
+    Y = node_name("y"),
+    in(Beam, fun() ->
+        Ids = [Id || Id <- lists:seq(1, 64), supervisorring:find(moving, Id) =:= Y],
+        [begin
+             Before = call(moving, Id, seen),
+             supervisorring:cast(Sup, moving, {fan_out, moving, Id, 9000}),
+             eventually(fun() -> call(moving, Id, seen) =/= Before end, true),
+             ok = supervisorring:Move([{node, Y}]),
+             eventually(fun() -> call(moving, Id, seen) =:= Before ++ lists:seq(1, 9000) end, true),
+             eventually(fun() -> host(moving, Id) end, node_name(To))
+         end || {{Sup, _}, Id} <- lists:zip(?HOSTS, lists:sublist(Ids, 2)),
+                {Move, To} <- [{drain, "a"}, {undrain, "y"}]]
+    end).
+
+host(Sup, Id) -> _ = call(Sup, Id, now), node(supervisorring:whereis(Sup, Id)).
+
+the_casts_of_a_sandbox_stay_in_it(Config) ->
+    in(proplists:get_value(member, Config), fun() ->
+        ?assertEqual([], call(beside, on_both, seen)),
+        supervisorring_sandbox:start([{beside, book}], [{strict, false}]),
+        ?assertEqual(lists:seq(1, 50), call(beside, 1, {fan_out, beside, on_both, 50})),
+        supervisorring_sandbox:stop(),
+        ?assertEqual([], call(beside, on_both, seen))
     end).
 
 %% These travel in batches, and the call follows the last one.

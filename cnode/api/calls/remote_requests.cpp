@@ -156,7 +156,11 @@ class RemoteCall final : public AtHost {
   }
 
   void call_plain(ProcessContext& context, const Term& pid) {
-    if (!context.is_connected(pid.node())) return call_by_host(context);
+    // A client need not list that node, and may be unable to reach it.
+    if (!context.is_connected(pid.node())) {
+      context.connect(pid.node());
+      return call_by_host(context);
+    }
     called_ = pid;
     remote_.learn_place(child(), {.pid = pid, .needs_ticket = false});
     context.call(pid, message(), {left(context)}, [this](auto& own, const CallResult& answer) {

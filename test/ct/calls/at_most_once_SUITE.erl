@@ -15,7 +15,7 @@ suite() -> [{timetrap, {seconds, 90}}].
 
 all() ->
     [a_call_that_ends_its_child_is_not_repeated, a_call_to_a_stale_pid_is_repeated,
-     a_cpp_client_repeats_only_what_has_not_arrived].
+     a_cpp_client_repeats_only_what_has_not_arrived, a_cpp_client_connects_to_the_holder].
 
 init_per_suite(Config) ->
     [{workers, cpp_workers:compile("test/ct/workers/handoff_worker.cpp", [])} | Config].
@@ -79,6 +79,20 @@ end_under_client(Client, {Sup, Id} = Child) ->
          await_successor(Child, Old),
          ?assertEqual({messages, [began]}, process_info(Witness, messages))
      end || Reason <- [noproc, {shutdown, {moved, elsewhere}}, other]].
+
+%% A client that listed only a BEAM asked it for the place, and then for the call, each time.
+a_cpp_client_connects_to_the_holder(Config) ->
+    in(hd(ring(Config)), fun() ->
+        Client = cpp_client:open([node()]),
+        [{Sup, Id} | _] = [{Sup, Id} || {Sup, Id} <- ?CHILDREN,
+                                        node(supervisorring:locate(Sup, Id)) =:= node_name("cpp")],
+        ByHost = {supervisorring, call, 4},
+        1 = erlang:trace_pattern(ByHost, true, [call_count]),
+        eventually(fun() ->
+            erlang:trace_pattern(ByHost, restart, [call_count]),
+            {cpp_client:ask(Client, {call, Sup, Id, get}), erlang:trace_info(ByHost, call_count)}
+        end, {0, {call_count, 0}}, 5000)
+    end).
 
 await_successor({Sup, Id}, Old) ->
     eventually(fun() -> lists:member(supervisorring:locate(Sup, Id), [undefined, Old]) end, false,

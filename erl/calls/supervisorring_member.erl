@@ -230,7 +230,7 @@ child_of(Pid) ->
         _ -> undefined
     end.
 
-%% Returns [{Id, Pid, Spec}] of this member's children, encoded so that no process copies it.
+%% The result is encoded, so that no process copies it. docs/internals/protocol.md has its form.
 -spec running_children(supervisorring:sup()) -> binary().
 running_children(Sup) ->
     supervisorring_exits:report_before(Sup, which_children),

@@ -119,10 +119,15 @@ children(Name) ->
     Nodes = members(Name),
     Answers = supervisorring_remote:multicall(Nodes, supervisorring_member, running_children,
                                               [Name], ?CHILDREN_TIMEOUT_MS),
-    maps:from_list([{Id, {Pid, Spec#{id := Module}}}
-                    || {Node, Answer} <- lists:zip(Nodes, Answers),
-                       {Id, Pid, #{start := {Module, _, _}} = Spec}
-                           <- running({Name, Node}, Answer)]).
+    Add = fun({Node, Answer}, All) -> add_children(running({Name, Node}, Answer), #{}, All) end,
+    maps:from_list(lists:foldl(Add, [], lists:zip(Nodes, Answers))).
+
+add_children([], _Previous, All) ->
+    All;
+add_children([{Id, Pid, #{start := Start} = Spec} | Rest], _Previous, All) ->
+    add_children([{Id, Pid, Start} | Rest], Spec, All);
+add_children([{Id, Pid, {Module, _, _} = Start} | Rest], Spec, All) ->
+    add_children(Rest, Spec, [{Id, {Pid, Spec#{id := Module, start := Start}}} | All]).
 
 members(Name) ->
     case supervisorring_member:runs(Name) andalso not supervisorring_member:has_left() of

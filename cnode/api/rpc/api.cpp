@@ -88,17 +88,29 @@ void define_warning(Node& node, const State& state) {
 }
 
 // Returns the encoded list of {Id, Pid, Spec}, which only the process that has asked decodes. A
-// BEAM's function of that name asks its port program.
+// spec that differs from the one before it only in its id and start function is just that function.
+Term running_children(const Supervisor& supervisor) {
+  std::vector<Term> children;
+  ChildSpec previous;
+  supervisor.for_each([&](const Supervisor::View& child) {
+    if (!child.pid.is_pid()) return;
+    previous.id = child.spec.id;
+    previous.start = child.spec.start;
+    // The spec of a temporary child is shown without its arguments.
+    const bool is_alike =
+        !children.empty() && previous == child.spec && child.spec.restart != RestartType::temporary;
+    if (!is_alike) previous = child.spec;
+    children.push_back(tuple(previous.id, child.pid, is_alike ? previous.start : to_map(previous)));
+  });
+  return Binary::adopt(external_form(Term::list(std::move(children)))).term();
+}
+
+// A BEAM's function of that name asks its port program.
 void define_running_children(Node& node, const State& state) {
   const auto running = [state](ProcessContext&, const std::vector<Term>& arguments,
                                const RpcDone& done) {
-    std::vector<Term> children;
-    if (const SupervisorState* const sup = state->find(arguments[0]); sup != nullptr && sup->local)
-      sup->local->for_each([&](const Supervisor::View& child) {
-        if (child.pid.is_pid())
-          children.push_back(tuple(child.spec.id, child.pid, to_map(child.spec)));
-      });
-    done(Binary::adopt(external_form(Term::list(std::move(children)))).term());
+    const SupervisorState* const sup = state->find(arguments[0]);
+    done(sup != nullptr && sup->local ? running_children(*sup->local) : binary(external_form({})));
   };
   for (const char* const module : {"supervisorring", "supervisorring_member"})
     node.define_function(module, "running_children", 1, running);

@@ -42,6 +42,7 @@ groups() ->
       [a_child_runs_on_the_node_that_is_given, a_child_is_reached_by_its_name_from_every_node,
        names_and_pids_are_found_on_every_node,
        all_nodes_agree_on_who_owns_a_name, the_children_of_all_nodes_are_listed,
+       each_child_is_listed_with_its_own_spec,
        listeners_hear_of_the_processes_of_their_node,
        the_others_hear_of_an_instance_that_stops]}].
 
@@ -301,6 +302,19 @@ the_children_of_all_nodes_are_listed(Config) ->
         ?assertEqual(lists:sort(Started), lists:sort([Pid || {Pid, #{}} <- maps:values(Children)])),
         Here = [Pid || Pid <- Started, node(Pid) =:= node()],
         ?assertEqual(lists:sort(Here), lists:sort(?DS:local_children(Sup)))
+    end).
+
+%% A member leaves out of a spec what the one before it has too.
+each_child_is_listed_with_its_own_spec(Config) ->
+    on(Config, fun(Sup) ->
+        Kinds = [[], [], [{shutdown, 7}], [{restart, temporary}], [{restart, temporary}], []],
+        [{ok, _, _} = ?DS:start_child(Sup, {?MODULE, [{name, N} | Options]}, node())
+         || {N, Options} <- lists:enumerate(Kinds)],
+        Expected = [begin
+                        {ok, Spec} = supervisor:get_childspec(Sup, Id),
+                        {Id, {Pid, Spec#{id := ?MODULE}}}
+                    end || {Id, Pid, _, _} <- supervisor:which_children(Sup)],
+        ?assertEqual({6, maps:from_list(Expected)}, {length(Expected), ?DS:children(Sup)})
     end).
 
 %% ---- nodes that come and go ---------------------------------------------------------------------

@@ -106,6 +106,14 @@ both_list_the_same_children(Config) ->
     ?assertEqual(nodes_of(members(Config)),
                  lists:usort([node(Pid) || {_, Pid, worker, ['Elixir.Counter']} <- Listed])),
     ?assertEqual(lists:sort(Listed), lists:sort(ask(Config, Program, which_children, [?SUP]))),
+
+    Client = ring_cluster:start_client("lister", [Program]),
+    WithSpecs = in(Client, fun() -> 'Elixir.DistributedSupervisor':children(?SUP) end),
+    ?assertEqual(lists:sort(Listed),
+                 lists:sort([{Id, Pid, Type, Modules}
+                             || {Id, {Pid, #{type := Type, modules := Modules}}}
+                                    <- maps:to_list(WithSpecs)])),
+
     Counted = #{specs => 12, active => 12, supervisors => 0, workers => 12},
     ?assertEqual(Counted, on_legacy(Config, fun() -> supervisorring:count_children(?SUP) end)),
     ?assertEqual(Counted, ask(Config, Program, count_children, [?SUP])).

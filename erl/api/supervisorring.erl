@@ -23,7 +23,8 @@
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 %% Asked of members by clients and C++ nodes.
 -export([locate/2, place/2, definition/1, store/1, stored_page/2, may_repeat/2]).
--export([cluster/1, keep_child/3, forget_child/2, states_page/2, carry_out_removal/2, cast_all/2]).
+-export([cluster/1, keep_child/3, forget_child/2, states_page/2, carry_out_removal/2]).
+-export([cast_in_order/4, cast_all/2]).
 -export([find_id/2, ask_encoded/2, call_outcomes/2, is_serving/0, owners/1, stay_in_cluster/1]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
@@ -232,7 +233,13 @@ cast(Sup, Id, Request, Given) ->
             supervisorring_sandbox_owner:cast({Sup, Id}, Wrapped, Sandbox)
     end.
 
-%% @private For a C++ child, whose last cast went to that child (cnode/worker/child/outlet.h).
+%% @private For a C++ child, which has a new process for each request (worker/child/outlet.h).
+-spec cast_in_order(sup(), id(), Request :: term(), [{meta, map()}]) -> ok.
+cast_in_order(Sup, Id, Request, Options) ->
+    cast(Sup, Id, Request, Options),
+    supervisorring_call:await_own_casts({Sup, Id}).
+
+%% @private For such a child too, whose last cast went to that child.
 -spec cast_all(child_name(), [{supervisorring_meta:meta(), Request :: term()}]) -> boolean().
 cast_all({Sup, _Id} = Name, Casts) ->
     supervisorring_test_scope:sandbox(Sup) =:= none andalso

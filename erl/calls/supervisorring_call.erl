@@ -15,6 +15,7 @@
 -module(supervisorring_call).
 
 -export([call/4, call/5, cast/3, cast_async/3, pass_on/2, send/2]).
+-export([await_own_casts/1]).
 -export([place/2, place_of/1, may_repeat/2, relay/1]).
 
 %% A restart takes about as long as one attempt, and less than the shortest sleep. So the pauses
@@ -193,6 +194,27 @@ cast_async(Sup, Id, Request) ->
     Deliver = fun(Next) -> cast_late(Sup, Id, Next, until(?CAST_TIMEOUT_MS)) end,
     supervisorring_held_casts:hand_over({Sup, Id}),
     supervisorring_cast_queue:cast({Sup, Id}, Request, Deliver).
+
+%% Waits until the request of another process cannot overtake the caller's casts. It does not wait
+%% for a handoff, which keeps their order, and whose pause may be waiting for the caller.
+-spec await_own_casts(supervisorring:child_name()) -> ok.
+await_own_casts({Sup, Id} = Name) ->
+    Until = until(?CAST_TIMEOUT_MS),
+    _ = supervisorring_cast_queue:await(Name, ?CAST_TIMEOUT_MS),
+    _ = case supervisorring_held_casts:holder(Name, Until) of
+            {gate, Node} ->
+                runs_on(Node, Sup, Id) orelse supervisorring_held_casts:await(Name, Until);
+            _ ->
+                ok
+        end,
+    ok.
+
+runs_on(Node, Sup, Id) ->
+    try supervisorring_lookup:ask(locate, [Sup, Id], ?CAST_IN_CALLER_MS) of
+        Pid -> is_pid(Pid) andalso node(Pid) =:= Node
+    catch
+        exit:_ -> false
+    end.
 
 %% Passes on the casts that a gate has held, and returns when they have all left this node. Their
 %% callers wait for this process, so it must not wait for a gate as they do.

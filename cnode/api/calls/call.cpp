@@ -302,12 +302,13 @@ void define_call(Node& node, const Supervisors& supervisors, OwnerResolver& reso
                naming_outage(availability, context.time().now, done));
   };
   node.define_function("supervisorring", "call", 4, call);
-  node.define_function(
-      "supervisorring", "cast", 4,
-      [&supervisors, &resolver, remote](ProcessContext& context, const std::vector<Term>& arguments,
-                                        const RpcDone& done) {
-        begin_cast(context, {supervisors, resolver, *remote}, arguments, done);
-      });
+  for (const char* const name : {"cast", "cast_in_order"})
+    node.define_function(
+        "supervisorring", name, 4,
+        [&supervisors, &resolver, remote](ProcessContext& context,
+                                          const std::vector<Term>& arguments, const RpcDone& done) {
+          begin_cast(context, {supervisors, resolver, *remote}, arguments, done);
+        });
   node.define_function(
       "supervisorring", "cast_all", 2,
       [remote](ProcessContext& context, const std::vector<Term>& arguments, const RpcDone& done) {

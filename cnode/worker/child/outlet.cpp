@@ -11,7 +11,8 @@ namespace supervisorring {
 namespace {
 
 constexpr std::size_t kMaxInOutlet = 10'000, kSentAtOnce = 256, kBatchBytes = 1 << 20;
-// A cast gives up by itself after 5 s.
+// A cast gives up by itself after 5 s on a C node, and after 35 s on a BEAM.
+constexpr Duration kOutletCastTimeout = std::chrono::seconds(40);
 constexpr Duration kOutletTimeout = std::chrono::seconds(10);
 constexpr Duration kOutletWarnsEvery = std::chrono::seconds(10);
 
@@ -60,8 +61,8 @@ void Outlet::cast(ProcessContext& context, const child_action::CastChild& cast) 
     warn(own, "a cast to " + to_text(child, 300), exit_reason(result.value));
     go_on(own);
   };
-  context.erpc(context.node_name(), atom("supervisorring"), atom("cast"),
-               {cast.supervisor, cast.id, cast.request, options}, kOutletTimeout, sent);
+  context.erpc(context.node_name(), atom("supervisorring"), atom("cast_in_order"),
+               {cast.supervisor, cast.id, cast.request, options}, kOutletCastTimeout, sent);
 }
 
 void Outlet::cast_more(ProcessContext& context, const Term& child) {
@@ -81,7 +82,7 @@ void Outlet::cast_more(ProcessContext& context, const Term& child) {
     go_on(own);
   };
   context.erpc(context.node_name(), atom("supervisorring"), atom("cast_all"),
-               {child, Term::list(std::move(casts))}, kOutletTimeout, sent);
+               {child, Term::list(std::move(casts))}, kOutletCastTimeout, sent);
 }
 
 // Returns {Meta | none, Request} for each. One that a node may refuse goes alone, and fails alone.

@@ -16,7 +16,8 @@ all() -> [{group, ring}, {group, no_ring}].
 
 groups() ->
     [{ring, [casts_keep_their_order, casts_without_waiting_keep_their_order,
-             casts_keep_their_order_in_handoffs, the_casts_of_a_sandbox_stay_in_it,
+             casts_keep_their_order_in_handoffs, casts_keep_their_order_in_a_restart,
+             the_casts_of_a_sandbox_stay_in_it,
              trades_are_published_after_their_save,
              an_operator_replaces_a_state, a_saved_message_may_lack_a_field,
              a_refused_message_leaves_the_object, late_messages_are_a_backlog,
@@ -72,6 +73,21 @@ casts_keep_their_order_in_handoffs(Config) ->
              eventually(fun() -> host(moving, Id) end, node_name(To))
          end || {{Sup, _}, Id} <- lists:zip(?HOSTS, lists:sublist(Ids, 2)),
                 {Move, To} <- [{drain, "a"}, {undrain, "y"}]]
+    end).
+
+%% Beside a BEAM, each cast to a child that did not run got a courier of its own, and these raced.
+casts_keep_their_order_in_a_restart(Config) ->
+    Beam = proplists:get_value(member, Config),
+    server_kit:supervise(Beam, [{name, plain}, {members, [node_name("z")]}]),
+    server_kit:c_node("z", ["a"], [plain], [], Config),
+    server_kit:await_owners(Beam, plain, ["z"]),
+    on_each_host(Config, fun(Sup) ->
+        Spec = #{id => Sup, start => {slow_starter, start_link, [Sup]}},
+        {ok, Old} = supervisorring:start_child(plain, Spec),
+        Monitor = monitor(process, Old),
+        exit(Old, kill),
+        receive {'DOWN', Monitor, _, _, _} -> ok end,
+        ?assertEqual(lists:seq(1, 300), call(Sup, restart, {fan_out, plain, Sup, 300}))
     end).
 
 host(Sup, Id) -> _ = call(Sup, Id, now), node(supervisorring:whereis(Sup, Id)).

@@ -79,4 +79,16 @@ struct Book : Actor<Book, Tape> {
 SR_HANDLERS(Book, submit, forward, remind, fill, stamp, note, work, fan_out, cast_to, trade, fault,
             now, seen, last, index);
 
-SUPERVISORRING_WORKERS(registry) { registry.add<Book>("book"); }
+struct SlowStarter : Actor<SlowStarter> {
+  void setup() { std::this_thread::sleep_for(std::chrono::seconds(1)); }
+  void note(std::int64_t number) { numbers.push_back(number); }
+  std::vector<std::int64_t> seen() const { return numbers; }
+
+  std::vector<std::int64_t> numbers;
+};
+SR_HANDLERS(SlowStarter, note, seen);
+
+SUPERVISORRING_WORKERS(registry) {
+  registry.add<Book>("book");
+  registry.add<SlowStarter>("slow_starter");
+}

@@ -128,8 +128,25 @@ defmodule Chaos.Newcomers.Script do
     Cluster.stop([member], if(fate == :visit, do: :kill, else: :stop))
     Await.exited([member], @limit_ms)
     await_ring(plan, plan.residents)
+    if fate == :visit, do: remove_from_pair(plan, plan.residents, member)
     Await.handoffs(plan.residents)
   end
+
+  # The dead member of a pair keeps its vote, so the next newcomer would be needed for a quorum. The
+  # manual has the operator remove it.
+  defp remove_from_pair(plan, [resident], member) do
+    node = Member.node_name(member)
+
+    Await.within(@limit_ms, "#{member} is no voter", fn ->
+      with %{} = status <- Cluster.status(resident) do
+        if node in Map.get(status, :voters, []),
+          do: {:asked, Cluster.command(plan.build, resident, ["remove", "#{node}"])},
+          else: :ok
+      end
+    end)
+  end
+
+  defp remove_from_pair(_plan, _residents, _member), do: :ok
 
   defp await_ring(plan, members) do
     nodes = Enum.map(members, &Member.node_name/1)

@@ -24,6 +24,8 @@
 
 %% A question is answered from what the member knows, or from one round of its peers.
 -define(ASK_TIMEOUT_MS, 5000).
+%% For a listing, the member waits 5 s for a peer that hangs, and then answers without it.
+-define(LIST_TIMEOUT_MS, 10000).
 %% The owner may take 10 s for the start of a child, and the handler's add/1 follows.
 -define(CHANGE_TIMEOUT_MS, 15000).
 %% A member repeats a request fewer times than this.
@@ -190,8 +192,11 @@ check_serving(Member) ->
         _ -> supervisorring_liveness:replied({serves, Member})
     end.
 
+ask_ms(Function) when Function =:= which_children; Function =:= count_children -> ?LIST_TIMEOUT_MS;
+ask_ms(_Function) -> ?ASK_TIMEOUT_MS.
+
 call_connected(Member, {Kind, _} = Time, Function, Call, GiveUp) ->
-    Timeout = case Kind of ask -> min(left(Time), ?ASK_TIMEOUT_MS); change -> left(Time) end,
+    Timeout = case Kind of ask -> min(left(Time), ask_ms(Function)); change -> left(Time) end,
     try supervisorring_step:run(Member, Call, Timeout, GiveUp) of
         {ok, {error, {no_program, left}}} -> {next, left};
         {ok, undefined} when Function =:= definition -> {next, noproc};

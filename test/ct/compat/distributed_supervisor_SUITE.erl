@@ -19,6 +19,7 @@ suite() -> [{timetrap, {seconds, 120}}].
 
 all() ->
     [{group, one_node}, {group, two_nodes},
+     a_client_lists_the_children_of_those_that_answer,
      the_children_of_a_killed_node_are_spread_over_the_others,
      a_late_node_knows_all_children_and_takes_its_share,
      children_can_stay_when_a_node_joins,
@@ -318,6 +319,17 @@ each_child_is_listed_with_its_own_spec(Config) ->
     end).
 
 %% ---- nodes that come and go ---------------------------------------------------------------------
+
+%% A client gave up on a member just before that member gave up on a silent peer.
+a_client_lists_the_children_of_those_that_answer(_Config) ->
+    [First, Silent] = Members = members(["lister", "silent"]),
+    start_all(Members),
+    Started = in(First, fun() -> start_children(?SUP, 20) end),
+    Client = ring_cluster:start_client("listing", nodes_of([First])),
+    ok = in(Silent, fun() -> sys:suspend(?SUP) end),
+    Listed = in(Client, fun() -> ?DS:children(?SUP) end),
+    ?assertEqual([Child || {_, Pid} = Child <- Started, [node(Pid)] =:= nodes_of([First])],
+                 lists:sort([{Id, Pid} || {Id, {Pid, _}} <- maps:to_list(Listed)])).
 
 %% The library started all of them on one node.
 the_children_of_a_killed_node_are_spread_over_the_others(_Config) ->

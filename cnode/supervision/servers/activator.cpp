@@ -189,6 +189,13 @@ void Activator::request_start(ProcessContext& context, const Term& id, Answer th
 
 void Activator::activate_for(ProcessContext& context, const Term& from, const Term& request) {
   if (!sup_.flags.on_demand) return context.reply(from, atom("declined"));
+  // The entry of a terminated server would have every attempt declined. The next one finds none.
+  if (const auto view = sup_.local->find(request[1]);
+      view && view->state == Supervisor::ChildState::down && sup_.is_unlisted(request[1])) {
+    forget_passivated(context, request[1]);
+    return context.reply(from, atom("declined"));
+  }
+
   const bool is_full = room() == 0;
   if (is_full) free_places(context, 1);
   if (is_full || !delegation_.accept(request[1], request))

@@ -88,10 +88,7 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
   // Only the owner in a view knows that nobody else holds the child.
   const auto owner =
       sup_.manager ? sup_.manager->routes().owner_of(id) : Error{"there is no manager"};
-  // The entry of a terminated server would keep its new owner from activating it.
-  if (owner && *owner != context.node_name() && view &&
-      view->state == Supervisor::ChildState::down && sup_.is_unlisted(id))
-    forget_passivated(context, id);
+  if (owner && *owner != context.node_name()) forget_if_terminated(context, id);
   if (!owner || *owner != context.node_name() || !parts_.views.view() ||
       !sup_.manager->holders().are_known() || deleting_.contains(id))
     return context.reply(from, error_answer(atom("not_ready")));
@@ -188,13 +185,9 @@ void Activator::request_start(ProcessContext& context, const Term& id, Answer th
 }
 
 void Activator::activate_for(ProcessContext& context, const Term& from, const Term& request) {
-  if (!sup_.flags.on_demand) return context.reply(from, atom("declined"));
-  // The entry of a terminated server would have every attempt declined. The next one finds none.
-  if (const auto view = sup_.local->find(request[1]);
-      view && view->state == Supervisor::ChildState::down && sup_.is_unlisted(request[1])) {
-    forget_passivated(context, request[1]);
+  // The owner tries again, and then finds the entry deleted.
+  if (!sup_.flags.on_demand || forget_if_terminated(context, request[1]))
     return context.reply(from, atom("declined"));
-  }
 
   const bool is_full = room() == 0;
   if (is_full) free_places(context, 1);
@@ -369,6 +362,14 @@ void Activator::passivate(ProcessContext& context, const Term& id, const Term& p
   else context.cast(pid, atom("$passivate"));
   context.send_after(patience + kLastWords, context.self(),
                      tuple(atom("$passivation_is_late"), pid));
+}
+
+// On a member that is not the owner, such an entry would keep the server from being activated.
+bool Activator::forget_if_terminated(ProcessContext& context, const Term& id) {
+  const auto view = sup_.local->find(id);
+  if (!view || view->state != Supervisor::ChildState::down || !sup_.is_unlisted(id)) return false;
+  forget_passivated(context, id);
+  return true;
 }
 
 void Activator::forget_passivated(ProcessContext& context, const Term& id) {

@@ -58,6 +58,8 @@ class Activator {
 
   void start_server(ProcessContext&, const Term& id, Answer then);
   void request_start(ProcessContext&, const Term& id, Answer then);
+  // Deletes the entry that terminate_child has left of a server. Returns false if there is none.
+  bool forget_if_terminated(ProcessContext&, const Term& id);
   void answer_caller(ProcessContext&, const Term& from, const Term& id, const Term& answer);
   void note_failed_activation(ProcessContext&, const Term& id, const Term& reason);
   // These return how many more servers may start.

@@ -20,7 +20,8 @@
 -define(PATIENCE_MS, 15000).
 -define(PAUSE_MS, 200).
 
--type scan() :: {Cursor :: term(), {ok, module()} | none}.
+%% A scan of states has the module that upgrades them, if there is one.
+-type scan() :: {Cursor :: term(), ids | {ok, module()} | none}.
 
 -spec fold(supervisorring:sup(), fun((supervisorring:id(), term(), Acc) -> Acc), Acc) -> Acc.
 fold(Sup, Fun, Acc) -> fold(Sup, open(Sup), fun({Id, State}, In) -> Fun(Id, State, In) end, Acc).
@@ -32,14 +33,16 @@ fold(Sup, Scan, Fun, Acc) ->
     end.
 
 -spec stream(supervisorring:sup()) -> Enumerable :: term().
-stream(Sup) ->
-    Funs = [fun() -> open(Sup) end, fun(Scan) -> next(Sup, Scan) end, fun(_) -> ok end],
+stream(Sup) -> stream(Sup, fun() -> open(Sup) end).
+
+stream(Sup, Open) ->
+    Funs = [Open, fun(Scan) -> next(Sup, Scan) end, fun(_) -> ok end],
     supervisorring_elixir:call('Elixir.Stream', resource, Funs).
 
 -spec fold_ids(supervisorring:sup(), fun((supervisorring:id(), Acc) -> Acc), Acc) -> Acc.
 fold_ids(Sup, Fun, Acc) ->
     case supervisorring_test_scope:sandbox_to_read(Sup) of
-        none -> supervisorring_on_demand:fold_ids(Sup, Fun, Acc);
+        none -> fold(Sup, {start, ids}, Fun, Acc);
         _Sandbox -> fold(Sup, fun(Id, _State, In) -> Fun(Id, In) end, Acc)
     end.
 
@@ -47,7 +50,7 @@ fold_ids(Sup, Fun, Acc) ->
 stream_ids(Sup) ->
     case supervisorring_test_scope:sandbox_to_read(Sup) of
         none ->
-            supervisorring_on_demand:stream_ids(Sup);
+            stream(Sup, fun() -> {start, ids} end);
         _Sandbox ->
             supervisorring_elixir:call('Elixir.Stream', map, [stream(Sup), fun({Id, _}) -> Id end])
     end.
@@ -77,9 +80,14 @@ server_module(Sup) ->
         exit:{noproc, _} -> none
     end.
 
--spec next(supervisorring:sup(), scan()) -> {halt | [{supervisorring:id(), term()}], scan()}.
+-spec next(supervisorring:sup(), scan()) -> {halt | [IdOrIdAndState :: term()], scan()}.
 next(_Sup, {done, _} = Scan) ->
     {halt, Scan};
+next(Sup, {Cursor, ids}) ->
+    case supervisorring_lookup:ask_store(stored_page, [Sup, Cursor]) of
+        {ok, Ids, Next} -> {Ids, {Next, ids}};
+        {error, Why} -> exit({Why, {supervisorring, fold_stored, [Sup]}})
+    end;
 next(Sup, {Cursor, Module}) ->
     {Entries, Next} = page(Sup, Cursor, supervisorring_deadline:from_timeout(?PATIENCE_MS)),
     {[{Id, State} || {Id, Content} <- Entries, State <- states_in({Sup, Id}, Module, Content)],

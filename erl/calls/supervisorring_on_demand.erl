@@ -1,7 +1,7 @@
-%% Tells whether a supervisor has servers on demand, activates them, and lists the stored ones.
+%% Tells whether a supervisor has servers on demand, and activates them.
 -module(supervisorring_on_demand).
 
--export([declare/2, may_be/1, is/2, await/2, activate/3, activate/4, fold_ids/3, stream_ids/1]).
+-export([declare/2, may_be/1, is/2, await/2, activate/3, activate/4]).
 
 -type option() :: {timeout, timeout()} | {consistent, boolean()} | {idempotency_key, term()}
                 | {keep_key, Ms :: pos_integer()} | {meta, map()}.
@@ -69,27 +69,4 @@ activate(Sup, Id, Known, Timeout) ->
         exit:{{Tag, _} = Refusal, _} when Tag =:= unsupported_term; Tag =:= message_too_large ->
             exit({{not_started, Refusal}, {supervisorring, call, []}});
         exit:_OwnerIsGone -> undefined
-    end.
-
-%% The stored ids
-
--spec fold_ids(supervisorring:sup(), fun((supervisorring:id(), Acc) -> Acc), Acc) -> Acc.
-fold_ids(Sup, Fun, Acc) -> fold_ids(Sup, start, Fun, Acc).
-
-fold_ids(Sup, Cursor, Fun, Acc) ->
-    case page(Sup, Cursor) of
-        {halt, _} -> Acc;
-        {Ids, Next} -> fold_ids(Sup, Next, Fun, lists:foldl(Fun, Acc, Ids))
-    end.
-
--spec stream_ids(supervisorring:sup()) -> Enumerable :: term().
-stream_ids(Sup) ->
-    Funs = [fun() -> start end, fun(At) -> page(Sup, At) end, fun(_) -> ok end],
-    supervisorring_elixir:call('Elixir.Stream', resource, Funs).
-
-page(_Sup, done) -> {halt, done};
-page(Sup, Cursor) ->
-    case supervisorring_lookup:ask_store(stored_page, [Sup, Cursor]) of
-        {ok, Ids, Next} -> {Ids, Next};
-        {error, Why} -> exit({Why, {supervisorring, fold_stored, [Sup]}})
     end.

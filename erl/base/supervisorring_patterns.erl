@@ -4,7 +4,7 @@
 %% binary form of earlier releases does not run.
 -module(supervisorring_patterns).
 
--export([recompile/1, decode/1]).
+-export([recompile/1]).
 
 -spec recompile(term()) -> term().
 recompile(#{'__struct__' := 'Elixir.Regex' = Module, re_pattern := Pattern, source := Source,
@@ -19,14 +19,6 @@ recompile(#{} = Map) -> maps:from_list(recompile(maps:to_list(Map)));
 recompile([Head | Tail]) -> [recompile(Head) | recompile(Tail)];
 recompile(Tuple) when is_tuple(Tuple) -> list_to_tuple(recompile(tuple_to_list(Tuple)));
 recompile(Leaf) -> Leaf.
-
-%% As binary_to_term/1. A search of the bytes spares most terms the traversal.
--spec decode(binary()) -> term().
-decode(Bytes) ->
-    case binary:match(Bytes, <<"Elixir.Regex">>) of
-        nomatch -> binary_to_term(Bytes);
-        _ -> recompile(binary_to_term(Bytes))
-    end.
 
 %% Such a pattern is left alone, since an old Elixir does not record all of its options.
 -spec is_portable(Pattern :: term()) -> boolean().

@@ -24,11 +24,8 @@
 -spec restored(Part :: term(), Default) -> Default | term().
 restored(Part, Default) ->
     case restore(Part) of
-        {Bytes, _SideRows} ->
-            state_in(supervisorring_structs:complete(supervisorring_patterns:decode(Bytes)),
-                     Default);
-        [] ->
-            Default
+        {Bytes, _Rows} -> state_in(supervisorring_structs:complete(binary_to_term(Bytes)), Default);
+        [] -> Default
     end.
 
 state_in(#'$server'{state = State, entries = Entries} = Record, Default) ->

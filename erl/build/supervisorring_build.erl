@@ -7,6 +7,13 @@
 -type result() :: {ok | noop | error, [supervisorring_diagnostics:t()]}.
 -export_type([result/0]).
 
+%% `run' makes the target, and returns the files that it has read and the tool's output. `record' is
+%% the file in which this module remembers them. It is only a cache, so one that cannot be read
+%% causes a new run.
+-type step() :: #{target := binary(), record := binary(), recipe := term(),
+                  likely_inputs := fun(() -> [binary()]), run := fun(() -> {[binary()], binary()})}.
+-type digests() :: #{File :: binary() => binary() | missing}.
+
 %% Catches the failures of run/2 and supervisorring_toolchain:fail/1.
 -spec attempt(fun(() -> result())) -> result().
 attempt(Stage) ->
@@ -43,12 +50,53 @@ in_parallel(Compile, Sources) ->
         false -> {ok, lists:append(Diagnostics)}
     end.
 
-%% A target that is up to date still has the warnings of its last run.
--spec step(supervisorring_build_step:step(), supervisorring_compiler:project()) -> result().
-step(Step, #{repeats_warnings := Repeats}) ->
-    {Status, Output} = supervisorring_build_step:update(Step),
-    _ = Status =:= noop andalso Repeats andalso supervisorring_command:say(standard_error, Output),
-    {Status, supervisorring_diagnostics:parse(Output)}.
+%% Makes a file again when its recipe or the content of one of its inputs has changed. Times would
+%% miss two edits within a second, and a checkout of an older file.
+-spec step(step(), supervisorring_compiler:project()) -> result().
+step(#{record := Record, recipe := Recipe} = Step, #{repeats_warnings := Repeats}) ->
+    {LastRecipe, Last, Output} = read_record(Record),
+    case {Recipe, digests(maps:keys(Last))} of
+        {LastRecipe, Last} ->
+            %% A target that is up to date still has the warnings of its last run.
+            _ = Repeats andalso supervisorring_command:say(standard_error, Output),
+            {noop, supervisorring_diagnostics:parse(Output)};
+        {_, Known} ->
+            {ok, supervisorring_diagnostics:parse(make(Step, Known))}
+    end.
+
+-spec make(step(), Known :: digests()) -> Output :: binary().
+make(#{target := Target, record := Record, recipe := Recipe, likely_inputs := Likely, run := Run},
+     Known) ->
+    supervisorring_toolchain:checked(filelib:ensure_dir(Target), Target),
+
+    %% A file that is saved during the run must count as changed afterwards.
+    Before = maps:merge(Known, digests(Likely())),
+    {Inputs, Output} = Run(),
+    Read = maps:filter(fun(_File, Digest) -> Digest =/= missing end, maps:with(Inputs, Before)),
+    Digests = maps:merge(digests([Target | Inputs]), Read),
+
+    Bytes = term_to_binary({Recipe, Digests, Output}),
+    supervisorring_toolchain:checked(file:write_file(Record, Bytes), Record),
+    Output.
+
+-spec read_record(Record :: binary()) -> {Recipe :: term(), digests(), Output :: binary()}.
+read_record(Record) ->
+    try
+        {ok, Bytes} = file:read_file(Record),
+        {_Recipe, #{}, _Output} = binary_to_term(Bytes)
+    catch
+        error:_ -> {none, #{}, <<>>}
+    end.
+
+-spec digests([binary()]) -> digests().
+digests(Files) -> maps:from_list([{File, digest(File)} || File <- Files]).
+
+-spec digest(binary()) -> binary() | missing.
+digest(File) ->
+    case file:read_file(File) of
+        {ok, Content} -> erlang:md5(Content);
+        {error, _} -> missing
+    end.
 
 %% Prints and returns the tool's output, and ends the stage if the tool fails.
 -spec run(supervisorring_command:t(), Explain :: fun((Output :: binary()) -> iodata())) -> binary().

@@ -101,15 +101,7 @@ both(#{map := Changes} = MapSet, #{map := Others}) ->
 %% The newest change of each element, the greatest element first.
 newest(#{map := Changes}) ->
     Descending = lists:sort(fun(A, B) -> A > B end, maps:keys(Changes)),
-    first_of_each(Descending, #{}).
-
-first_of_each([{Element, _} = Change | Rest], Seen) ->
-    case Seen of
-        #{Element := _} -> first_of_each(Rest, Seen);
-        #{} -> [Change | first_of_each(Rest, Seen#{Element => []})]
-    end;
-first_of_each([], _Seen) ->
-    [].
+    lists:uniq(fun({Element, _Time}) -> Element end, Descending).
 
 is(Element) ->
     fun({Other, _Time}) -> Other == Element end.

@@ -53,9 +53,7 @@ failed(Key, Token, Reason) ->
 
 %% The child has ended; the row stays until the program has taken note of it.
 -spec exited(row_key(), Reason :: term()) -> ok.
-exited(Key, Reason) ->
-    _ = ets:update_element(?CHILDREN, Key, {#child.state, {exited, Reason}}),
-    ok.
+exited(Key, Reason) -> update(Key, [{#child.state, {exited, Reason}}]).
 
 -spec lookup(row_key()) -> child() | undefined.
 lookup(Key) ->

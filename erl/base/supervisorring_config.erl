@@ -2,9 +2,8 @@
 %% port program.
 -module(supervisorring_config).
 
--export([role/0, version/0, program/0, program_args/0, program_env/0, join/0, may_join_connected/0,
-         log_level/0, lease_ms/0, leave_timeout_ms/0, has_quorum/0, joins_connected/0,
-         worker_process_args/0]).
+-export([role/0, version/0, program/0, program_args/0, program_env/0, join/0, log_level/0,
+         leave_timeout_ms/0, has_quorum/0, joins_connected/0, worker_process_args/0]).
 
 -define(APP, supervisorring).
 
@@ -105,18 +104,8 @@ listed_to_join() ->
         _ -> []
     end.
 
-%% Whether the start of a supervisor by its options has this node join the connected ones.
--spec may_join_connected() -> boolean().
-may_join_connected() ->
-    setting(join) =:= undefined.
-
 is_hidden() ->
     lists:member(init:get_argument(hidden), [{ok, [[]]}, {ok, [["true"]]}]).
-
-%% How long children run on without a program.
--spec lease_ms() -> non_neg_integer().
-lease_ms() ->
-    setting(lease_ms).
 
 %% How long handing children over may take when this member leaves.
 -spec leave_timeout_ms() -> non_neg_integer().

@@ -29,8 +29,7 @@ id(#{id := Id}) -> Id;
 id(Tuple) -> element(1, Tuple).
 
 of_module(Module, Arg) ->
-    case code:ensure_loaded(Module) =:= {module, Module}
-        andalso erlang:function_exported(Module, child_spec, 1) of
+    case supervisorring_code:is_callable(Module, child_spec, 1) of
         true -> Module:child_spec(Arg);
         false -> #{id => Module, start => {Module, start_link, [Arg]}}
     end.

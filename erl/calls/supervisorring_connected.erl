@@ -9,7 +9,7 @@
 %% here again.
 -spec join() -> ok.
 join() ->
-    try supervisorring_config:may_join_connected() andalso supervisorring_member:is_here()
+    try supervisorring_settings:get(join) =:= undefined andalso supervisorring_member:is_here()
             andalso supervisorring_member:request(join_connected, []) of
         false ->
             ok;

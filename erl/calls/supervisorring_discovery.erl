@@ -96,18 +96,15 @@ await(Sup, Deadline) ->
              is_enabled() andalso supervisorring_settings:get(members) =:= [] of
         true ->
             supervisorring_job:start_distribution(),
-            poll({supervisor, Sup}, min(Deadline, now_ms() + ?PROBE_MS));
+            poll({supervisor, Sup}, min(Deadline, supervisorring_deadline:from_timeout(?PROBE_MS)));
         false ->
             ok
     end.
 
 poll(Target, Until) ->
-    Left = Until - now_ms(),
-    case is_alive() andalso not supervisorring_member:is_here() andalso
-             find(Target, [], max(0, Left)) of
+    Left = supervisorring_deadline:left(Until),
+    case is_alive() andalso not supervisorring_member:is_here() andalso find(Target, [], Left) of
         {ok, Host} -> remember(Target, Host);
         none when Left > ?PAUSE_MS -> timer:sleep(?PAUSE_MS), poll(Target, Until);
         _ -> ok
     end.
-
-now_ms() -> erlang:monotonic_time(millisecond).

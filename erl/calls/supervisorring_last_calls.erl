@@ -36,9 +36,10 @@ searching(Request) ->
 %% On the leaver itself, it waits for the old instances, which may be passing calls on.
 -spec await(Leaver :: node(), Ms :: non_neg_integer()) -> ok | timeout.
 await(Leaver, Ms) when Leaver =:= node() ->
-    await_all(supervisorring_children:retired(), fun erlang:is_process_alive/1, now_ms() + Ms);
+    await_all(supervisorring_children:retired(), fun erlang:is_process_alive/1,
+              supervisorring_deadline:from_timeout(Ms));
 await(Leaver, Ms) ->
-    Until = now_ms() + Ms,
+    Until = supervisorring_deadline:from_timeout(Ms),
     case ets:whereis(?MODULE) of
         undefined -> ok;
         _ ->
@@ -48,7 +49,7 @@ await(Leaver, Ms) ->
     end.
 
 await_all(Pids, IsBusy, Until) ->
-    case {lists:filter(IsBusy, Pids), now_ms() < Until} of
+    case {lists:filter(IsBusy, Pids), supervisorring_deadline:left(Until) > 0} of
         {[], _} -> ok;
         {Busy, true} -> timer:sleep(1), await_all(Busy, IsBusy, Until);
         {_, false} -> timeout
@@ -63,5 +64,3 @@ may_call(Caller, Leaver) ->
         [_ | _] -> true;
         _ -> false
     end.
-
-now_ms() -> erlang:monotonic_time(millisecond).

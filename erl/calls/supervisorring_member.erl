@@ -28,12 +28,10 @@ has_left() ->
 %% Asks the program. Exits with noproc when the supervisor does not run here. A member that has left
 %% the ring is a client of those that have not.
 -spec request(Function :: atom(), Args :: [term()]) -> term().
-request(Function, Args) when Function =:= plan; Function =:= drain ->
+request(Function, Args) when Function =:= plan; Function =:= drain; Args =:= [] ->
     supervisorring_inputs:request(Function, Args);
 request(Function, [_Sup | _] = Args) ->
-    request(Function, Args, fun(Answer) -> Answer end);
-request(Function, []) ->
-    supervisorring_inputs:request(Function, []).
+    request(Function, Args, fun(Answer) -> Answer end).
 
 %% The same, and goes on with the program's answer. Another member does all that there is to do.
 request(Function, [Sup | _] = Args, Then) ->
@@ -155,7 +153,7 @@ ask_owner(Sup, Owner, Request) ->
     end.
 
 keep(Sup, Spec, Started) when element(1, Started) =:= ok ->
-    Id = case Spec of #{id := Of} -> Of; _ -> element(1, Spec) end,
+    Id = supervisorring_specs:id(Spec),
     case handler(Sup, Id) of
         none -> {error, {cannot_match_handler, Id}};
         Handler ->

@@ -10,7 +10,7 @@
 %% also lets go of its stream.
 -module(supervisorring_stream).
 
--export([open/4, next/1, close/1, fold/6, enumerable/4]).
+-export([fold/6, enumerable/4]).
 
 -type option() :: {timeout, timeout()} | {window, Bytes :: pos_integer()}.
 
@@ -22,8 +22,8 @@
                  call :: reference() | answered,
                  producer = waiting :: waiting | {pid(), Monitor :: reference()} | done,
                  consumed = 0 :: non_neg_integer()}).
--opaque stream() :: #stream{}.
--export_type([option/0, stream/0]).
+-type stream() :: #stream{}.
+-export_type([option/0]).
 
 -define(TIMEOUT_MS, 5000).
 -define(WINDOW, 8388608).

@@ -76,8 +76,5 @@ answer(save_bytes, [Part, Bytes], Table) ->
     _ = Result =:= ok andalso ets:insert(Table, {{part, Part}, binary_to_term(Bytes)}),
     Result.
 
-dictionary(Pid) ->
-    case is_pid(Pid) andalso node(Pid) =:= node() andalso process_info(Pid, dictionary) of
-        {dictionary, Dictionary} -> Dictionary;
-        _ -> []
-    end.
+dictionary(Pid) when node(Pid) =:= node() -> supervisorring_identity:dictionary(Pid);
+dictionary(_NoLocalProcess) -> [].

@@ -83,12 +83,8 @@ outcome(Call) ->
     end.
 
 %% No answer is wanted any more.
--spec forget(pid()) -> ok.
-forget(Pid) ->
-    true = kill(Pid),
-    ok.
-
-kill(Helper) ->
+-spec forget(pid()) -> true.
+forget(Helper) ->
     unlink(Helper),
     exit(Helper, kill).
 
@@ -276,7 +272,7 @@ takes_spawn_requests(Node) ->
     try await_blocked(spawn_opt(fun() -> probe(Node) end, [link, {priority, high}])) of
         Probe ->
             IsAccepted = is_process_alive(Probe),
-            true = kill(Probe),
+            true = forget(Probe),
             IsAccepted
     catch
         error:system_limit -> false
@@ -301,7 +297,7 @@ watch(Target) ->
 
 %% The caller may still get the 'DOWN' of another node's process.
 -spec unwatch(watch()) -> true.
-unwatch(Watcher) when is_pid(Watcher) -> kill(Watcher);
+unwatch(Watcher) when is_pid(Watcher) -> forget(Watcher);
 unwatch(Monitor) -> erlang:demonitor(Monitor, [flush]).
 
 watching(Owner, Target) ->

@@ -44,18 +44,13 @@ cpu_ms(OsPid) ->
 %% waits for one.
 -spec activity(os_pid()) -> runnable | awaits_disk | idle.
 activity(OsPid) ->
-    Activities = lists:map(fun activity_in_state/1, thread_states(source(), OsPid)),
-    case {lists:member(runnable, Activities), lists:member(awaits_disk, Activities)} of
+    Letters = [Letter || [Letter | _Flags] <- thread_states(source(), OsPid)],
+    %% macOS has the letter U in place of D.
+    case {lists:member($R, Letters), lists:member($D, Letters) orelse lists:member($U, Letters)} of
         {true, _} -> runnable;
         {false, true} -> awaits_disk;
         {false, false} -> idle
     end.
-
--spec activity_in_state(string()) -> runnable | awaits_disk | idle.
-activity_in_state("R" ++ _Flags) -> runnable;
-activity_in_state("D" ++ _Flags) -> awaits_disk;
-activity_in_state("U" ++ _Flags) -> awaits_disk; % This is the letter of macOS.
-activity_in_state(_Other) -> idle.
 
 %% The ps of macOS gives the state of the most active thread.
 -spec thread_states(proc | ps, os_pid()) -> [string()].

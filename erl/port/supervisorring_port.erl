@@ -371,7 +371,7 @@ skip_work(_Elapsed, State) ->
 
 %% The rest of the lease is for a successor.
 excuse_silence(#state{sign_of_life = Last} = State) ->
-    case now_ms() - Last < supervisorring_config:lease_ms() * 3 div 5 of
+    case now_ms() - Last < supervisorring_settings:get(lease_ms) * 3 div 5 of
         true -> State#state{silent = 2};
         false -> State
     end.
@@ -404,7 +404,7 @@ skip_pause(#state{ticked_at = Before, sign_of_life = Last} = State) ->
                 sign_of_life = min(Now, Last + max(0, Now - Before - 2 * ?TICK_MS))}.
 
 check_lease(#state{lease = running, sign_of_life = Last} = State) ->
-    case now_ms() - Last >= supervisorring_config:lease_ms() of
+    case now_ms() - Last >= supervisorring_settings:get(lease_ms) of
         true -> end_lease(State);
         false -> State
     end;

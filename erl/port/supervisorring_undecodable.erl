@@ -7,7 +7,7 @@
 %% command that the BEAM cannot decode.
 -module(supervisorring_undecodable).
 
--export([input/2, unreadable/2, without_oversized/1, exit_reason/1, frame/1, beyond_otp/0]).
+-export([unreadable/2, without_oversized/1, exit_reason/1, frame/1, beyond_otp/0]).
 
 -type reason() :: {unsupported_term | message_too_large, Cause :: binary()}.
 -type substitute() :: {input, supervisorring_protocol:event()}

@@ -7,9 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "control_messages.h"
 #include "driver.h"
 #include "otp/dist/connection.h"
-#include "otp/dist/epmd.h"
+#include "sim_epmd.h"
 
 namespace supervisorring {
 namespace {
@@ -162,7 +163,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     case kFrames: fuzz_frames(bytes, piece); break;
     case kEpmdAlive: fuzz_epmd<EpmdAliveReader>(bytes, piece); break;
     case kEpmdPort: fuzz_epmd<EpmdPortReader>(bytes, piece); break;
-    case kEpmdRequest: fuzz_epmd<EpmdRequestReader>(bytes, piece); break;
+    case kEpmdRequest: fuzz_epmd<sim::EpmdRequestReader>(bytes, piece); break;
     case kInitiator: fuzz_handshake(HandshakeRole::initiator, bytes, piece); break;
     case kAcceptor: fuzz_handshake(HandshakeRole::acceptor, bytes, piece); break;
     case kConnection: fuzz_connection(bytes, piece); break;
@@ -183,8 +184,8 @@ std::vector<std::string> fuzz_seeds() {
   seeds.push_back(seed_for(kFrames, stream));
   seeds.push_back(seed_for(kConnection, stream));
   Bytes alive, port, alive_request, port_request;
-  encode_answer(EpmdAliveAnswer{0, 7}, 6, alive);
-  encode_answer(EpmdPortAnswer{0, 4000, 77, 6, 6, "a", "extra"}, port);
+  sim::encode_answer(EpmdAliveAnswer{0, 7}, 6, alive);
+  sim::encode_answer(EpmdPortAnswer{0, 4000}, "a", "extra", port);
   encode_request(EpmdAliveRequest{"a", 4000}, alive_request);
   encode_request(EpmdPortRequest{"a"}, port_request);
   seeds.push_back(seed_for(kEpmdAlive, alive));

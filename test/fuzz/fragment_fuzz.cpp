@@ -1,7 +1,7 @@
 // Whatever a MessageReader is fed, it keeps to its budget, and the cuts in the input change
 // nothing.
+#include "control_messages.h"
 #include "driver.h"
-#include "otp/dist/control.h"
 #include "otp/dist/message_reader.h"
 
 using namespace supervisorring;

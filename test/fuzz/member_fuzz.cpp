@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "control_messages.h"
 #include "driver.h"
-#include "otp/dist/control.h"
 #include "otp/dist/frame.h"
 #include "sim_cluster.h"
 #include "supervisorring/external_format.h"

@@ -2,7 +2,7 @@
 
 #include <cstdio>
 
-#include "otp/dist/control.h"
+#include "control_messages.h"
 #include "storage/embedded/messages.h"
 
 namespace supervisorring::sim {

@@ -5,10 +5,27 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <variant>
 
 #include "otp/dist/epmd.h"
 
 namespace supervisorring::sim {
+
+// The server's side of the protocol of otp/dist/epmd.h.
+using EpmdRequest = std::variant<EpmdAliveRequest, EpmdPortRequest>;
+
+class EpmdRequestReader {
+ public:
+  // Gives nullopt while bytes are missing, then the request.
+  Result<std::optional<EpmdRequest>> feed(BytesView bytes);
+
+ private:
+  Bytes buffer_;
+};
+
+// An epmd before OTP 23 gives the narrow answer, as `version` 5 does here.
+void encode_answer(const EpmdAliveAnswer& answer, std::uint16_t version, Bytes& out);
+void encode_answer(const EpmdPortAnswer& answer, BytesView name, BytesView extra, Bytes& out);
 
 class SimEpmd {
  public:

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "control_messages.h"
 #include "otp/dist/connection.h"
 #include "otp/node/node.h"
 

@@ -67,7 +67,7 @@ void Connection::advance(ConnectionSink& sink) {
       const bool goes_on = sink.on_alive(handshake_.peer());
       if (state_ == State::handshaking) handshake_.answer_alive(goes_on, outbox_.frames());
     } else if (reached == HandshakeState::failed) {
-      fail(ConnectionFault::handshake, handshake_.error(), sink);
+      fail(handshake_.error(), sink);
     } else if (reached == HandshakeState::up) {
       go_up(sink);
     } else {
@@ -96,8 +96,7 @@ void Connection::read_frames(ConnectionSink& sink) {
       case message: handle_message(sink); break;
       case refused: handle_refused(reader_.refusal(), sink); break;
       case need_more: return;
-      case broken:
-        return fail(ConnectionFault::bad_message, Error{who() + ": " + reader_.error()}, sink);
+      case broken: return fail(Error{handshake_.who() + ": " + reader_.error()}, sink);
     }
   }
 }
@@ -131,23 +130,22 @@ void Connection::handle_refused(Refusal why, ConnectionSink& sink) {
 
 // Closes as OTP does, since the frame might have been a monitor or an exit.
 void Connection::handle_bad(const std::string& why, ConnectionSink& sink) {
-  fail(ConnectionFault::bad_message, Error{who() + ": bad message: " + why}, sink);
+  fail(Error{handshake_.who() + ": bad message: " + why}, sink);
 }
 
 void Connection::timeout(Instant now, ConnectionSink& sink) {
   if (state_ == State::closed) return;
   if (state_ == State::handshaking) {
     if (now - started_ < config_.handshake_timeout) return;
-    return fail(ConnectionFault::handshake_timeout,
-                Error{"handshake with " + who() + ": not done after " +
+    return fail(Error{"handshake with " + handshake_.who() + ": not done after " +
                       seconds_text(config_.handshake_timeout)},
                 sink);
   }
   // This program was itself held up: what the peer sent may still wait to be read
   if (now - *next_timeout() >= config_.tick_time / 4) last_received_ = now;
   if (!paused_ && now - last_received_ >= config_.tick_time) {
-    return fail(ConnectionFault::silent,
-                Error{who() + ": silent for " + seconds_text(now - last_received_)}, sink);
+    return fail(Error{handshake_.who() + ": silent for " + seconds_text(now - last_received_)},
+                sink);
   }
   if (now - last_written_ >= config_.tick_time / 4) write_tick(now);
 }
@@ -164,12 +162,6 @@ void Connection::reading_paused(bool paused, Instant now) {
   paused_ = paused;
 }
 
-void Connection::close() {
-  if (state_ == State::closed) return;
-  state_ = State::closed;
-  fault_ = ConnectionFault::closed_here;
-}
-
 bool Connection::send(const ControlMessage& message, const Term& sender) {
   if (state_ != State::up) return false;
   outbox_.add(message, sender, dialect_);
@@ -184,14 +176,9 @@ Bytes Connection::take_output(Instant now) {
   return std::exchange(outbox_.frames(), std::move(next));
 }
 
-void Connection::fail(ConnectionFault fault, Error error, ConnectionSink& sink) {
+void Connection::fail(const Error& error, ConnectionSink& sink) {
   state_ = State::closed;
-  fault_ = fault;
   sink.on_error(error);
-}
-
-std::string Connection::who() const {
-  return peer().name.empty() ? "an unnamed peer" : peer().name;
 }
 
 }  // namespace supervisorring

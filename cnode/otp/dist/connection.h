@@ -40,9 +40,6 @@ class ConnectionSink {
   virtual void on_error(const Error& error) = 0;
 };
 
-// Why a connection is closed.
-enum class ConnectionFault { none, handshake, handshake_timeout, bad_message, silent, closed_here };
-
 struct ConnectionConfig {
   HandshakeRole role = HandshakeRole::acceptor;
   LocalIdentity self;
@@ -69,7 +66,7 @@ class Connection {
   // While nothing is read from the peer, it does not count as silent.
   void reading_paused(bool paused, Instant now);
   // No callback comes any more. Output written before may still be taken.
-  void close();
+  void close() { state_ = State::closed; }
 
   // ---- outputs ----------------------------------------------------------------------------------
   // False, and nothing written, unless it is up.
@@ -87,7 +84,6 @@ class Connection {
   HandshakeRole role() const { return config_.role; }
   const Peer& peer() const { return handshake_.peer(); }
   DistFlags common_flags() const { return handshake_.peer().flags & config_.self.flags; }
-  ConnectionFault fault() const { return fault_; }
   HandshakeFailure handshake_failure() const { return handshake_.failure(); }
   std::uint32_t challenge() const { return handshake_.challenge(); }
 
@@ -102,8 +98,7 @@ class Connection {
   void handle_message(ConnectionSink& sink);
   void handle_refused(Refusal why, ConnectionSink& sink);
   void handle_bad(const std::string& why, ConnectionSink& sink);
-  void fail(ConnectionFault fault, Error error, ConnectionSink& sink);
-  std::string who() const;
+  void fail(const Error& error, ConnectionSink& sink);
 
   ConnectionConfig config_;
   Handshake handshake_;
@@ -111,7 +106,6 @@ class Connection {
   Outbox outbox_;
   Dialect dialect_;
   State state_ = State::handshaking;
-  ConnectionFault fault_ = ConnectionFault::none;
   bool name_told_ = false;  // on_name was called
   bool advancing_ = false;  // inside advance(), which goes on when a callback calls accept()
   bool paused_ = false;

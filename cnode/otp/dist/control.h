@@ -108,13 +108,9 @@ using ControlMessage =
     std::variant<Send, RegSend, AliasSend, MonitorP, DemonitorP, MonitorPExit, Link, Unlink,
                  UnlinkId, UnlinkIdAck, Exit, Exit2, GroupLeader, SpawnRequest, SpawnReply>;
 
-// The name OTP gives to the message, for log lines: "MONITOR_P".
-const char* name_of(const ControlMessage& message);
-
-// One frame's body, without its length. Whatever is wrong is an Error.
-Result<ControlMessage> decode_control(BytesView frame_body);
-// The same for bytes that `owner` may keep alive: large binaries then are not copied. Sets
-// `refusal` if the Error is due to a term that a correct peer may send.
+// One frame's body, without its length. Whatever is wrong is an Error. If `owner` keeps the bytes
+// alive, large binaries are not copied. Sets `refusal` if the Error is due to a term that a correct
+// peer may send.
 Result<ControlMessage> decode_control(BytesView frame_body,
                                       const std::shared_ptr<const void>& owner,
                                       std::optional<Refusal>& refusal);

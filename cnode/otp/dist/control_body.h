@@ -26,16 +26,7 @@ class ControlBody {
 
   void share(const std::shared_ptr<const void>& owner) { bytes_.share(owner); }
   bool is_whole() const { return extent_ == Extent::whole; }
-  std::optional<Refusal> refusal() const {
-    switch (bytes_.failure()) {
-      case Decoder::Failure::too_many_elements: return Refusal::too_many_elements;
-      case Decoder::Failure::too_deep: return Refusal::too_deep;
-      case Decoder::Failure::equal_keys: return Refusal::equal_keys;
-      case Decoder::Failure::unknown_tag: return Refusal::unknown_tag;
-      case Decoder::Failure::malformed: break;
-    }
-    return std::nullopt;
-  }
+  std::optional<Refusal> refusal() const { return bytes_.refusal(); }
   bool ok() const { return !failed_; }
   Error error() && { return std::move(error_); }
   void name(const char* op) { op_ = op; }
@@ -129,6 +120,9 @@ class ControlBody {
   // The last element of the tuple.
   void reason(Term& term) {
     if (is_whole()) any(term);
+  }
+  void payload_reason(Term& term) {
+    if (is_whole()) payload(term);
   }
   void end() {
     if (!is_whole()) return;

@@ -55,18 +55,11 @@ void read_unlink_id(Body& body, Traced traced, Message& m) {
   read_from_to(body, traced, m);
 }
 
-template <class Message>
+template <class Message, auto ReadReason = &Body::reason>
 void read_exit(Body& body, Traced traced, Message& m) {
   read_from_to(body, traced, m);
   token(body, traced);
-  body.reason(m.reason);
-}
-
-template <class Message>
-void read_payload_exit(Body& body, Traced traced, Message& m) {
-  read_from_to(body, traced, m);
-  token(body, traced);
-  if (body.is_whole()) body.payload(m.reason);
+  (body.*ReadReason)(m.reason);
 }
 
 template <class Message>
@@ -76,18 +69,12 @@ void read_monitor(Body& body, Traced, Message& m) {
   body.reference(m.reference, "Ref");
 }
 
+template <auto ReadReason>
 void read_monitor_p_exit(Body& body, Traced, MonitorPExit& m) {
   body.pid_or_atom(m.from, "FromProc");
   body.pid(m.to, "ToPid");
   body.reference(m.reference, "Ref");
-  body.reason(m.reason);
-}
-
-void read_payload_monitor_p_exit(Body& body, Traced, MonitorPExit& m) {
-  body.pid_or_atom(m.from, "FromProc");
-  body.pid(m.to, "ToPid");
-  body.reference(m.reference, "Ref");
-  if (body.is_whole()) body.payload(m.reason);
+  (body.*ReadReason)(m.reason);
 }
 
 void read_spawn_request(Body& body, Traced traced, SpawnRequest& m) {
@@ -207,14 +194,14 @@ const Operation* find_operation(std::int64_t op) {
       {"EXIT2_TT", 5, with<read_exit<Exit2>, yes>},
       {"MONITOR_P", 4, with<read_monitor<MonitorP>>},
       {"DEMONITOR_P", 4, with<read_monitor<DemonitorP>>},
-      {"MONITOR_P_EXIT", 5, with<read_monitor_p_exit>},
+      {"MONITOR_P_EXIT", 5, with<read_monitor_p_exit<&Body::reason>>},
       kNone,
       kNone,
-      {"PAYLOAD_EXIT", 3, with<read_payload_exit<Exit>>},
-      {"PAYLOAD_EXIT_TT", 4, with<read_payload_exit<Exit>, yes>},
-      {"PAYLOAD_EXIT2", 3, with<read_payload_exit<Exit2>>},
-      {"PAYLOAD_EXIT2_TT", 4, with<read_payload_exit<Exit2>, yes>},
-      {"PAYLOAD_MONITOR_P_EXIT", 4, with<read_payload_monitor_p_exit>},
+      {"PAYLOAD_EXIT", 3, with<read_exit<Exit, &Body::payload_reason>>},
+      {"PAYLOAD_EXIT_TT", 4, with<read_exit<Exit, &Body::payload_reason>, yes>},
+      {"PAYLOAD_EXIT2", 3, with<read_exit<Exit2, &Body::payload_reason>>},
+      {"PAYLOAD_EXIT2_TT", 4, with<read_exit<Exit2, &Body::payload_reason>, yes>},
+      {"PAYLOAD_MONITOR_P_EXIT", 4, with<read_monitor_p_exit<&Body::payload_reason>>},
       {"SPAWN_REQUEST", 6, with<read_spawn_request>},
       {"SPAWN_REQUEST_TT", 7, with<read_spawn_request, yes>},
       {"SPAWN_REPLY", 5, with<read_spawn_reply>},
@@ -260,11 +247,6 @@ Result<ControlMessage> read_message(Body& body) {
 }
 
 }  // namespace
-
-Result<ControlMessage> decode_control(BytesView frame_body) {
-  Body body(frame_body, Body::Extent::whole);
-  return read_message(body);
-}
 
 Result<ControlMessage> decode_control(BytesView frame_body,
                                       const std::shared_ptr<const void>& owner,

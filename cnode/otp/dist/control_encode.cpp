@@ -132,24 +132,6 @@ struct Append {
   }
 };
 
-struct NameOf {
-  const char* operator()(const Send&) { return "SEND"; }
-  const char* operator()(const RegSend&) { return "REG_SEND"; }
-  const char* operator()(const AliasSend&) { return "ALIAS_SEND"; }
-  const char* operator()(const MonitorP&) { return "MONITOR_P"; }
-  const char* operator()(const DemonitorP&) { return "DEMONITOR_P"; }
-  const char* operator()(const MonitorPExit&) { return "MONITOR_P_EXIT"; }
-  const char* operator()(const Link&) { return "LINK"; }
-  const char* operator()(const Unlink&) { return "UNLINK"; }
-  const char* operator()(const UnlinkId&) { return "UNLINK_ID"; }
-  const char* operator()(const UnlinkIdAck&) { return "UNLINK_ID_ACK"; }
-  const char* operator()(const Exit&) { return "EXIT"; }
-  const char* operator()(const Exit2&) { return "EXIT2"; }
-  const char* operator()(const GroupLeader&) { return "GROUP_LEADER"; }
-  const char* operator()(const SpawnRequest&) { return "SPAWN_REQUEST"; }
-  const char* operator()(const SpawnReply&) { return "SPAWN_REPLY"; }
-};
-
 }  // namespace
 
 void encode_control(const ControlMessage& message, Bytes& out, Dialect dialect,
@@ -157,7 +139,5 @@ void encode_control(const ControlMessage& message, Bytes& out, Dialect dialect,
   const Target target{out, dialect, layout};
   std::visit(Append{target}, message);
 }
-
-const char* name_of(const ControlMessage& message) { return std::visit(NameOf{}, message); }
 
 }  // namespace supervisorring

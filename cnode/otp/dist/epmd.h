@@ -1,4 +1,4 @@
-// EPMD: requests to the port mapper and its answers, both ways.
+// EPMD: requests to the port mapper and its answers, as a client has them.
 //
 // Write a request with encode_request(), then feed() the answer's bytes to its reader. A
 // registration lasts as long as its connection; other connections are closed by epmd after the
@@ -9,7 +9,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <variant>
 
 #include "otp/dist/limits.h"
 #include "supervisorring/result.h"
@@ -27,14 +26,10 @@ struct EpmdAliveRequest {
   std::string name;
   std::uint16_t port = 0;
   EpmdNodeType type = EpmdNodeType::hidden;
-  std::uint16_t highest_version = kDistVersion;
-  std::uint16_t lowest_version = kDistVersion;
-  std::string extra;
 };
 struct EpmdPortRequest {  // PORT_PLEASE2_REQ
   std::string name;
 };
-using EpmdRequest = std::variant<EpmdAliveRequest, EpmdPortRequest>;
 
 // ALIVE2_X_RESP, or ALIVE2_RESP of an epmd before OTP 23
 struct EpmdAliveAnswer {
@@ -43,20 +38,13 @@ struct EpmdAliveAnswer {
 };
 // PORT2_RESP
 struct EpmdPortAnswer {
-  std::uint8_t result = 0;  // 0: found; the rest is set only then
+  std::uint8_t result = 0;  // 0: found; the port is set only then
   std::uint16_t port = 0;
-  std::uint8_t type = 0;
-  std::uint16_t highest_version = 0;
-  std::uint16_t lowest_version = 0;
-  std::string name;
-  std::string extra;
 };
 
-// Appends a request, length included. REQUIRES: names and extra within the limits.
-void encode_request(const EpmdRequest& request, Bytes& out);
-// Appends an answer, as epmd gives it.
-void encode_answer(const EpmdAliveAnswer& answer, std::uint16_t highest_version, Bytes& out);
-void encode_answer(const EpmdPortAnswer& answer, Bytes& out);
+// Appends a request, length included. REQUIRES: a name within the limit.
+void encode_request(const EpmdAliveRequest& request, Bytes& out);
+void encode_request(const EpmdPortRequest& request, Bytes& out);
 
 // feed() gives nullopt while bytes are missing, then the answer. Error: this is no such answer.
 class EpmdAliveReader {
@@ -70,15 +58,6 @@ class EpmdAliveReader {
 class EpmdPortReader {
  public:
   Result<std::optional<EpmdPortAnswer>> feed(BytesView bytes);
-
- private:
-  Bytes buffer_;
-};
-
-// The server's side.
-class EpmdRequestReader {
- public:
-  Result<std::optional<EpmdRequest>> feed(BytesView bytes);
 
  private:
   Bytes buffer_;

@@ -9,25 +9,20 @@ namespace supervisorring {
 using DistFlags = std::uint64_t;
 
 inline constexpr DistFlags DFLAG_PUBLISHED = 0x1;
-inline constexpr DistFlags DFLAG_ATOM_CACHE = 0x2;
 inline constexpr DistFlags DFLAG_EXTENDED_REFERENCES = 0x4;
 inline constexpr DistFlags DFLAG_DIST_MONITOR = 0x8;
 inline constexpr DistFlags DFLAG_FUN_TAGS = 0x10;
 inline constexpr DistFlags DFLAG_DIST_MONITOR_NAME = 0x20;
-inline constexpr DistFlags DFLAG_HIDDEN_ATOM_CACHE = 0x40;
 inline constexpr DistFlags DFLAG_NEW_FUN_TAGS = 0x80;
 inline constexpr DistFlags DFLAG_EXTENDED_PIDS_PORTS = 0x100;
 inline constexpr DistFlags DFLAG_EXPORT_PTR_TAG = 0x200;
 inline constexpr DistFlags DFLAG_BIT_BINARIES = 0x400;
 inline constexpr DistFlags DFLAG_NEW_FLOATS = 0x800;
-inline constexpr DistFlags DFLAG_UNICODE_IO = 0x1000;
 inline constexpr DistFlags DFLAG_DIST_HDR_ATOM_CACHE = 0x2000;
 inline constexpr DistFlags DFLAG_SMALL_ATOM_TAGS = 0x4000;
 inline constexpr DistFlags DFLAG_UTF8_ATOMS = 0x10000;
 inline constexpr DistFlags DFLAG_MAP_TAG = 0x20000;
 inline constexpr DistFlags DFLAG_BIG_CREATION = 0x40000;
-inline constexpr DistFlags DFLAG_SEND_SENDER = 0x80000;
-inline constexpr DistFlags DFLAG_BIG_SEQTRACE_LABELS = 0x100000;
 inline constexpr DistFlags DFLAG_EXIT_PAYLOAD = 0x400000;
 inline constexpr DistFlags DFLAG_FRAGMENTS = 0x800000;
 inline constexpr DistFlags DFLAG_HANDSHAKE_23 = 0x1000000;
@@ -71,8 +66,7 @@ constexpr DistFlags missing_flags(DistFlags peer_flags) {
   return kRequiredFlags & ~expand_mandatory_25_flag(peer_flags);
 }
 
-// "UTF8_ATOMS, BIG_CREATION": names in the order of the bits, bits without a name as hexadecimal;
-// "none" for 0.
+// "UTF8_ATOMS, BIG_CREATION": names in the order of the bits. REQUIRES: some of kRequiredFlags.
 std::string flag_names(DistFlags flags);
 
 }  // namespace supervisorring

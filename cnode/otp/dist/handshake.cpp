@@ -175,10 +175,7 @@ void Handshake::handle_send_name(BytesView body, Bytes& out) {
         HandshakeFailure::malformed,
         "it speaks version 5 of the handshake ('n'), expected version 6 ('N', OTP 23 or later)");
   }
-  if (body[0] != 'N' || body.size() < 15) {
-    return fail(HandshakeFailure::malformed,
-                "expected a name ('N'), got \"" + show_bytes(body) + "\"");
-  }
+  if (body[0] != 'N' || body.size() < 15) return unexpected("a name ('N')", body);
   const DistFlags flags = expand_mandatory_25_flag(get64(body, 1));
   const std::size_t length = get16(body, 13);
   if (length > body.size() - 15) {
@@ -208,10 +205,7 @@ void Handshake::handle_send_name(BytesView body, Bytes& out) {
 
 // 's' and text
 void Handshake::handle_status(BytesView body, Bytes&) {
-  if (body[0] != 's') {
-    return fail(HandshakeFailure::malformed,
-                "expected a status ('s'), got \"" + show_bytes(body) + "\"");
-  }
+  if (body[0] != 's') return unexpected("a status ('s')", body);
   const BytesView status = body.substr(1);
   if (status == "ok" || status == "ok_simultaneous") {
     waiting_ = Waiting::challenge;
@@ -235,8 +229,7 @@ void Handshake::handle_status_reply(BytesView body, Bytes& out) {
   if (body == "strue") return send_challenge(out);
   if (body == "sfalse")
     return fail(HandshakeFailure::given_up, "it gave this connection up, the older one stays");
-  fail(HandshakeFailure::malformed,
-       "expected true or false after alive, got \"" + show_bytes(body) + "\"");
+  unexpected("true or false after alive", body);
 }
 
 // 'N' flags:8 challenge:4 creation:4 nlen:2 name
@@ -246,10 +239,7 @@ void Handshake::handle_challenge(BytesView body, Bytes& out) {
                 "it speaks version 5 of the handshake ('n' challenge), expected version 6 ('N', "
                 "OTP 23 or later)");
   }
-  if (body[0] != 'N' || body.size() < 19) {
-    return fail(HandshakeFailure::malformed,
-                "expected a challenge ('N'), got \"" + show_bytes(body) + "\"");
-  }
+  if (body[0] != 'N' || body.size() < 19) return unexpected("a challenge ('N')", body);
   const std::size_t length = get16(body, 17);
   if (length > body.size() - 19) {
     return fail(HandshakeFailure::malformed, "a name of " + std::to_string(length) +
@@ -280,10 +270,7 @@ void Handshake::handle_challenge(BytesView body, Bytes& out) {
 
 // 'c' flags_high:4 creation:4, at most once, before the reply to the challenge.
 void Handshake::handle_complement(BytesView body) {
-  if (body.size() != 9 || complemented_) {
-    return fail(HandshakeFailure::malformed,
-                "expected one complement ('c') of 9 bytes, got \"" + show_bytes(body) + "\"");
-  }
+  if (body.size() != 9 || complemented_) return unexpected("one complement ('c') of 9 bytes", body);
   complemented_ = true;
   peer_.flags = (peer_.flags & 0xffffffffu) | DistFlags{get32(body, 1)} << 32;
   peer_.creation = get32(body, 5);
@@ -319,8 +306,7 @@ void Handshake::handle_challenge_ack(BytesView body) {
 }
 
 void Handshake::put_packet(Bytes& out, BytesView body) const {
-  if (header_ == 2) put16(out, static_cast<std::uint16_t>(body.size()));
-  else put32(out, static_cast<std::uint32_t>(body.size()));
+  put_big_endian(out, body.size(), header_);
   out += body;
 }
 
@@ -343,6 +329,10 @@ void Handshake::fail(HandshakeFailure failure, std::string text) {
   state_ = HandshakeState::failed;
   failure_ = failure;
   error_.text = "handshake with " + who() + ": " + std::move(text);
+}
+
+void Handshake::unexpected(const std::string& expected, BytesView body) {
+  fail(HandshakeFailure::malformed, "expected " + expected + ", got \"" + show_bytes(body) + "\"");
 }
 
 std::string Handshake::who() const { return peer_.name.empty() ? "an unnamed peer" : peer_.name; }

@@ -92,6 +92,7 @@ class Handshake {
   HandshakeState state() const { return state_; }
   // Complete when up.
   const Peer& peer() const { return peer_; }
+  std::string who() const;  // the peer, for an error
   const Error& error() const { return error_; }
   HandshakeFailure failure() const { return failure_; }
   std::uint32_t challenge() const { return challenge_; }  // ours; 0: none yet
@@ -114,7 +115,7 @@ class Handshake {
   void send_challenge(Bytes& out);
   void put_packet(Bytes& out, BytesView body) const;
   void fail(HandshakeFailure failure, std::string text);
-  std::string who() const;
+  void unexpected(const std::string& expected, BytesView body);
 
   HandshakeRole role_;
   LocalIdentity self_;

@@ -46,7 +46,6 @@ inline constexpr std::size_t kMaxHandshakePacket = 1024;
 // epmd's own limits: 255 characters of up to 4 bytes.
 inline constexpr std::size_t kMaxEpmdName = 255 * 4;
 inline constexpr std::size_t kMaxEpmdExtra = 255 * 4;
-inline constexpr std::size_t kMaxEpmdRequest = 4096;
 
 // Of a peer's bytes, in a line of the log.
 inline constexpr std::size_t kMaxShownBytes = 64;

@@ -142,11 +142,9 @@ bool MessageReader::fail(std::string error) {
   return false;
 }
 
-void MessageReader::clear() {
+MessageReader::~MessageReader() {
   for (const auto& [id, assembly] : sequences_) budget_->used -= assembly.charged;
-  sequences_.clear();
-  budget_->used -= std::exchange(large_frame_, {}).charged;
-  current_ = nullptr;
+  budget_->used -= large_frame_.charged;
 }
 
 }  // namespace supervisorring

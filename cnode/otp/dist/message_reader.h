@@ -36,15 +36,13 @@ class MessageReader {
   };
 
   explicit MessageReader(std::shared_ptr<MessageBudget> budget) : budget_(std::move(budget)) {}
-  ~MessageReader() { clear(); }
+  ~MessageReader();
   MessageReader(const MessageReader&) = delete;
   MessageReader& operator=(const MessageReader&) = delete;
 
   // The bytes have to stay until next() needs more. REQUIRES: it does.
   void feed(BytesView bytes) { rest_ = bytes; }
   Status next();
-  // Drops all incomplete messages. REQUIRES: next() is not called again.
-  void clear();
 
   // These are valid until the next call of next().
   BytesView body() const { return body_; }

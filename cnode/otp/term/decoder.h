@@ -12,6 +12,7 @@
 #include <cmath>
 #include <memory>
 
+#include "otp/dist/limits.h"
 #include "otp/term/atom_cache.h"
 #include "otp/term/big_endian.h"
 #include "otp/term/extent.h"
@@ -26,15 +27,6 @@ namespace supervisorring::detail {
 
 class Decoder {
  public:
-  // Only `malformed` shows that the sender is broken. A BEAM may send any of the others.
-  enum class Failure : std::uint8_t {
-    malformed,
-    too_many_elements,
-    too_deep,
-    equal_keys,
-    unknown_tag
-  };
-
   Decoder(BytesView bytes, std::size_t most_elements)
       : most_elements_(most_elements),
         start_(reinterpret_cast<const unsigned char*>(bytes.data())),
@@ -77,7 +69,8 @@ class Decoder {
   BytesView rest() const { return {reinterpret_cast<const char*>(at_), left()}; }
   void skip(std::size_t bytes) { at_ += bytes; }        // REQUIRES: there are so many
   const TermExtent& extent() const { return extent_; }  // of all that has been read
-  Failure failure() const { return failure_; }
+  // Only a failure without one shows that the sender is broken. A BEAM may cause any of these.
+  std::optional<Refusal> refusal() const { return refusal_; }
   std::string error() const {
     return "external term: " + fault_ + " at byte " + std::to_string(at_ - start_);
   }
@@ -172,7 +165,7 @@ class Decoder {
       case COMPRESSED: return fail("COMPRESSED (80) is not accepted");
       case ATOM_CACHE_REF:
         return fail("ATOM_CACHE_REF (82) is not accepted: no atom cache was agreed on");
-      default: failure_ = Failure::unknown_tag; return fail("unknown tag " + std::to_string(tag));
+      default: refusal_ = Refusal::unknown_tag; return fail("unknown tag " + std::to_string(tag));
     }
   }
 
@@ -307,7 +300,7 @@ class Decoder {
   // Opens a container of `count` terms, at least 1.
   Step open(Kind kind, std::size_t count, const unsigned char* begins = nullptr) {
     if (frames_.size() >= kMaxTermDepth && keeps_term_) [[unlikely]] {
-      failure_ = Failure::too_deep;
+      refusal_ = Refusal::too_deep;
       return refuse("nested deeper than ", kMaxTermDepth, "");
     }
     extent_.depth = std::max(extent_.depth, frames_.size() + 1);
@@ -329,7 +322,7 @@ class Decoder {
     extent_.elements += more;
     if (extent_.elements <= most_elements_) [[likely]]
       return true;
-    failure_ = Failure::too_many_elements;
+    refusal_ = Refusal::too_many_elements;
     refuse("more than ", most_elements_, " elements, which is the limit");
     return false;
   }
@@ -470,7 +463,7 @@ class Decoder {
     }
     Node* const map = new_map_node(behind<Term::Pair>(node), pairs);
     if (map == nullptr) {
-      failure_ = Failure::equal_keys;
+      refusal_ = Refusal::equal_keys;
       fault_ = "a map with two equal keys (0.0 and -0.0 count as equal)";
       return false;
     }
@@ -485,10 +478,8 @@ class Decoder {
     // NEW_FUN_EXT: module, index, uniq, pid; FUN_EXT: pid, module, index, uniq
     const Term& pid = parts[is_new ? 3 : 0];
     const Term* names = parts + (is_new ? 0 : 1);
-    std::uint32_t size = 0;
-    for (int i = 1; i <= 4; ++i) size = size << 8 | frame.begins[i];
     if (!pid.is_pid() || !names[0].is_atom() || !names[1].is_int64() || !names[2].is_int64() ||
-        (is_new && size + std::size_t{1} != external.size())) {
+        (is_new && get32(external, 1) + std::size_t{1} != external.size())) {
       fault_ = "a malformed closure";
       return false;
     }
@@ -518,7 +509,7 @@ class Decoder {
   const std::shared_ptr<const void>* owner_ = nullptr;
   const std::size_t most_elements_;
   TermExtent extent_;
-  Failure failure_ = Failure::malformed;
+  std::optional<Refusal> refusal_;
   bool keeps_term_ = true;
   const unsigned char* start_;
   const unsigned char* at_;

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "control_messages.h"
 #include "dist_support.h"
 
 namespace supervisorring {
@@ -170,7 +171,7 @@ TEST_F(ConnectionPair, AWrongCookieGivesOneLine) {
   EXPECT_EQ(told_b.told, (Told{"name a@127.0.0.1",
                                "error handshake with a@127.0.0.1: wrong cookie: its reply to our "
                                "challenge does not fit ours"}));
-  EXPECT_EQ(b->fault(), ConnectionFault::handshake);
+  EXPECT_TRUE(b->closed());
   EXPECT_FALSE(b->next_timeout());
   EXPECT_FALSE(b->send(Link{kTo, kFrom}));
 }
@@ -187,14 +188,15 @@ TEST_F(ConnectionPair, ADrippingHandshakeEndsAtTheDeadlineOfTheWhole) {
     if (now >= *b->next_timeout()) b->timeout(now, told_b);
   }
   EXPECT_EQ(told_b.told, Told{"error handshake with an unnamed peer: not done after 7 s"});
-  EXPECT_EQ(b->fault(), ConnectionFault::handshake_timeout);
+  EXPECT_TRUE(b->closed());
 }
 
 TEST_F(ConnectionPair, BytesAfterTheDeadlineAreNotRead) {
   make();
   now += config_b.handshake_timeout;
   deliver(*a, *b, told_b);
-  EXPECT_EQ(b->fault(), ConnectionFault::handshake_timeout);
+  EXPECT_EQ(told_b.told, Told{"error handshake with an unnamed peer: not done after 7 s"});
+  EXPECT_TRUE(b->closed());
 }
 
 TEST_F(ConnectionPair, IdleSidesKeepEachOtherAliveWithATickAQuarter) {
@@ -243,7 +245,7 @@ TEST_F(ConnectionPair, ASilentPeerIsDroppedAfterTheTickTime) {
   }
   EXPECT_EQ(now - begin, 60s);
   EXPECT_EQ(told_a.told, Told{"error b@127.0.0.1: silent for 60 s"});
-  EXPECT_EQ(a->fault(), ConnectionFault::silent);
+  EXPECT_TRUE(a->closed());
 }
 
 TEST_F(ConnectionPair, AfterBeingHeldUpAPeerHasItsWholeTickTimeAgain) {
@@ -285,7 +287,7 @@ TEST_F(ConnectionPair, AnUnknownControlMessageClosesWithOneLine) {
       told_b.told,
       Told{
           "error a@127.0.0.1: bad message: control message: unknown operation 99 in a tuple of 1"});
-  EXPECT_EQ(b->fault(), ConnectionFault::bad_message);
+  EXPECT_TRUE(b->closed());
 }
 
 TEST_F(ConnectionPair, AMessageOverTheLimitIsRefusedAlone) {
@@ -319,7 +321,7 @@ TEST_F(ConnectionPair, NothingIsToldAfterCloseEvenInTheMiddleOfAChunk) {
   a->send(Unlink{kFrom, kTo});
   deliver(*a, *b, closer);
   EXPECT_EQ(closer.told, Told{"LINK"});
-  EXPECT_EQ(b->fault(), ConnectionFault::closed_here);
+  EXPECT_TRUE(b->closed());
 }
 
 }  // namespace

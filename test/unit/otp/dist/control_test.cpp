@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "control_messages.h"
 #include "dist_support.h"
 #include "otp/dist/flags.h"
 
@@ -237,9 +238,9 @@ TEST(Flags, TheDigestOfOtp25StandsForAllThatAreRequired) {
             "UTF8_ATOMS, BIG_CREATION");
 }
 
-TEST(Flags, BitsWithoutANameAreShownInHexadecimal) {
-  EXPECT_EQ(flag_names(0), "none");
-  EXPECT_EQ(flag_names(DFLAG_SPAWN | DistFlags{1} << 60), "SPAWN, 0x1000000000000000");
+TEST(Flags, EachRequiredOneHasAName) {
+  for (DistFlags flag = 1; flag != 0; flag <<= 1)
+    EXPECT_TRUE((flag & kRequiredFlags) == 0 || !flag_names(flag).empty()) << flag;
 }
 
 }  // namespace

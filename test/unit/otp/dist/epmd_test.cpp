@@ -3,11 +3,14 @@
 #include <gtest/gtest.h>
 
 #include "dist_support.h"
+#include "sim_epmd.h"
 
 namespace supervisorring {
 namespace {
 
 using dist_test::from_hex;
+using sim::encode_answer;
+using sim::EpmdRequestReader;
 
 // Feeds byte by byte: no answer before the last byte, the answer with it.
 template <class Reader>
@@ -23,7 +26,7 @@ auto byte_by_byte(const Bytes& bytes) {
 
 TEST(EpmdRequests, ARegistrationIsWrittenAsOtpWritesIt) {
   Bytes out;
-  encode_request(EpmdAliveRequest{"cpp1", 0x1234, EpmdNodeType::hidden, 6, 6, ""}, out);
+  encode_request(EpmdAliveRequest{"cpp1", 0x1234, EpmdNodeType::hidden}, out);
   EXPECT_EQ(out, from_hex("0011"
                           "78"
                           "1234"
@@ -46,7 +49,7 @@ TEST(EpmdRequests, ALookUpIsWrittenAsOtpWritesIt) {
 
 TEST(EpmdRequests, EachIsReadBackByteByByte) {
   Bytes alive, port;
-  encode_request(EpmdAliveRequest{"cpp1", 4000, EpmdNodeType::normal, 6, 5, "ex"}, alive);
+  encode_request(EpmdAliveRequest{"cpp1", 4000, EpmdNodeType::normal}, alive);
   encode_request(EpmdPortRequest{"dev1"}, port);
   const auto a = byte_by_byte<EpmdRequestReader>(alive);
   ASSERT_TRUE(a && *a);
@@ -54,9 +57,6 @@ TEST(EpmdRequests, EachIsReadBackByteByByte) {
   EXPECT_EQ(request.name, "cpp1");
   EXPECT_EQ(request.port, 4000);
   EXPECT_EQ(request.type, EpmdNodeType::normal);
-  EXPECT_EQ(request.highest_version, 6);
-  EXPECT_EQ(request.lowest_version, 5);
-  EXPECT_EQ(request.extra, "ex");
   const auto p = byte_by_byte<EpmdRequestReader>(port);
   ASSERT_TRUE(p && *p);
   EXPECT_EQ(std::get<EpmdPortRequest>(**p).name, "dev1");
@@ -120,15 +120,10 @@ TEST(EpmdAlive, OurAnswersAreReadBack) {
 
 TEST(EpmdPort, TheAnswerIsReadByteByByte) {
   Bytes out;
-  encode_answer(EpmdPortAnswer{0, 40123, 77, 6, 5, "dev1", "extra"}, out);
+  encode_answer(EpmdPortAnswer{0, 40123}, "dev1", "extra", out);
   const auto answer = byte_by_byte<EpmdPortReader>(out);
   ASSERT_TRUE(answer && *answer);
   EXPECT_EQ((*answer)->port, 40123);
-  EXPECT_EQ((*answer)->type, 77);
-  EXPECT_EQ((*answer)->highest_version, 6);
-  EXPECT_EQ((*answer)->lowest_version, 5);
-  EXPECT_EQ((*answer)->name, "dev1");
-  EXPECT_EQ((*answer)->extra, "extra");
 }
 
 TEST(EpmdPort, AnUnknownNameIsTwoBytes) {

@@ -11,10 +11,8 @@ namespace {
 CallResult erpc_result(const Term& mark, const Term& reason) {
   if (reason.is_tuple() && reason.size() >= 3 && reason[0] == mark) {
     if (reason.size() == 3 && reason[1].is_atom("return")) return {true, reason[2]};
-    if (reason.size() == 3 && reason[1].is_atom("throw"))
-      return {false, tuple(atom("throw"), reason[2])};
-    if (reason.size() == 3 && reason[1].is_atom("exit"))
-      return {false, tuple(atom("exit"), reason[2])};
+    if (reason.size() == 3 && (reason[1].is_atom("throw") || reason[1].is_atom("exit")))
+      return {false, tuple(reason[1], reason[2])};
     if (reason.size() == 4 && reason[1].is_atom("error"))
       return {false, tuple(atom("exception"), reason[2], reason[3])};
     if (reason.size() == 3 && reason[1].is_atom("error")) return {false, reason[2]};
@@ -88,27 +86,23 @@ void Calls::erpc(ProcessEntry& self, const Term& node, const Term& module, const
 }
 
 bool Calls::take_reply(ProcessEntry& self, const Term& message) {
-  // From ProcessContext::fail_call()
-  if (message.is_tagged("DOWN", 5) && message[1].is_reference() &&
-      kernel_.identity.is_call_ref(message[1])) {
-    const RefKey refused = *kernel_.identity.key_of(message[1]);
-    const auto watch = self.watching.find(refused);
+  const auto take = [&](const Term& ref, bool ok, const Term& value) {
+    if (!kernel_.identity.is_call_ref(ref)) return false;
+    const RefKey key = *kernel_.identity.key_of(ref);
+    const auto watch = self.watching.find(key);
     if (watch != self.watching.end() && watch->second.kind == WatchKind::call)
-      finish(self, refused, {false, message[4]});
+      finish(self, key, {ok, value});
     return true;
-  }
+  };
+  // From ProcessContext::fail_call()
+  if (message.is_tagged("DOWN", 5)) return take(message[1], false, message[4]);
   if (!message.is_tuple(2)) return false;
   const Term* tag = &message[0];
   if (tag->type() == TermType::list) {
     if (tag->size() != 1 || !(*tag)[0].is_atom("alias")) return false;
     tag = &tag->tail();
   }
-  if (!tag->is_reference() || !kernel_.identity.is_call_ref(*tag)) return false;
-  const RefKey key = *kernel_.identity.key_of(*tag);
-  const auto watch = self.watching.find(key);
-  if (watch != self.watching.end() && watch->second.kind == WatchKind::call)
-    finish(self, key, {true, message[1]});
-  return true;
+  return take(*tag, true, message[1]);
 }
 
 void Calls::perform_down(ProcessEntry& self, RefKey key, const Term& reason) {

@@ -4,7 +4,6 @@
 
 #include "otp/node/kernel.h"
 #include "otp/node/outgoing_terms.h"
-#include "otp/node/peer_abilities.h"
 #include "otp/node/rpc.h"
 #include "otp/node/unmonitored_calls.h"
 #include "otp/term/extent.h"
@@ -169,14 +168,6 @@ bool Connections::is_connected(const Term& node) const {
 
 bool Connections::offers(const Term& node, DistFlags flag) const {
   return is_connected(node) && (find(node)->channel->connection.common_flags() & flag) != 0;
-}
-
-void Connections::connect(ProcessEntry& self, const Term& node) {
-  if (node == kernel_.identity.node() || is_connected(node)) {
-    if (self.monitors_nodes) kernel_.queue.message(self.number, tuple(atom("nodeup"), node));
-    return;
-  }
-  find_or_begin(node, Connect::yes);
 }
 
 bool Connections::may_connect(const std::string& name, const std::string& address) const {
@@ -709,7 +700,6 @@ void Connections::handle_written(ConnectionId id, std::size_t count) {
 }
 
 void Connections::limit_reading(bool limited) {
-  if (limited == reading_limited_) return;
   reading_limited_ = limited;
   std::vector<ConnectionId> ids;
   for (const auto& [id, channel] : channels_) ids.push_back(id);
@@ -731,10 +721,6 @@ void Connections::close_channel(Channel& channel) {
     flush(channel);
     kernel_.effects.emplace_back(CloseConnection{channel.id});
   }
-  drop_channel(channel);
-}
-
-void Connections::drop_channel(Channel& channel) {
   kernel_.congestion.release(channel.id, [](const Term&) { return true; });
   handshakes_.erase(channel.id);
   own_handshakes_.erase(channel.id);

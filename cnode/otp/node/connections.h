@@ -66,7 +66,7 @@ class Connections final : public ChannelOwner {
   bool send(const Term& node, Connect connect, const Term& sender, ControlMessage&& message);
   bool is_connected(const Term& node) const;
   bool offers(const Term& node, DistFlags flag) const;  // connected, and both sides offer it
-  void connect(ProcessEntry& self, const Term& node);
+  void connect(const Term& node) { find_or_begin(node, Connect::yes); }
   // nullopt: this node does for `node`, or for itself ([]), what it does for operators only.
   std::optional<std::string> why_no_operator(const Term& node) const;
   std::vector<Term> connected() const;  // in the order of terms
@@ -133,7 +133,6 @@ class Connections final : public ChannelOwner {
   void fail_if_stalled(Channel& channel);
   void update_pause(Channel& channel);
   void close_channel(Channel& channel);  // when its output has been written
-  void drop_channel(Channel& channel);   // forgets it
   void give_up_handshake(std::string_view newcomer);
   void log_stranger(const Channel& channel, const std::string& what);
   void count_failed_login(const Channel& channel);

@@ -143,14 +143,20 @@ void Context::persist(const std::string& name, Bytes content) {
 void Context::remove_file(const std::string& name) { kernel_.files.remove(name); }
 void Context::halt(int status, const std::string& why) { kernel_.halt(status, why); }
 void Context::connect(const Term& node) {
-  if (kernel_.port) return kernel_.port->connect(self_, node);
-  kernel_.connections.connect(self_, node);
+  if (node != node_name() && !is_connected(node)) {
+    if (kernel_.port) kernel_.port->order(tuple(atom("connect"), node));
+    else kernel_.connections.connect(node);
+  } else if (self_.monitors_nodes) {
+    kernel_.queue.message(self_.number, tuple(atom("nodeup"), node));
+  }
 }
 
 // The BEAM beside this program has been connected for a while.
 void Context::monitor_nodes() {
   kernel_.signals.monitor_nodes(self_);
-  if (kernel_.port) kernel_.port->tell_connected(self_);
+  if (!kernel_.port) return;
+  for (const Term& node : kernel_.port->connected())
+    kernel_.queue.message(self_.number, tuple(atom("nodeup"), node));
 }
 
 }  // namespace supervisorring

@@ -79,7 +79,6 @@ void EpmdClient::handle_failed(const std::string& why) {
 
 void EpmdClient::handle_closed(const std::string& why) {
   connection_ = 0;
-  if (state_ == State::registered) back_off_ = kEpmdBackOffFirst;
   try_again(address() + " has closed the connection: " + why);
 }
 

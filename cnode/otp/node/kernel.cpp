@@ -179,10 +179,11 @@ void Kernel::step() {
 }
 
 void Kernel::limit_reading() {
-  if (queue.size() > kRunQueueHighWater) reading_limited_ = true;
-  if (queue.size() < kRunQueueLowWater) reading_limited_ = false;
-  connections.limit_reading(reading_limited_);
-  if (port) port->limit_reading(reading_limited_);
+  const bool limited =
+      reading_limited_ ? queue.size() >= kRunQueueLowWater : queue.size() > kRunQueueHighWater;
+  if (limited == std::exchange(reading_limited_, limited)) return;
+  connections.limit_reading(limited);
+  if (port) effects.emplace_back(PauseReading{kPortConnection, limited});
 }
 
 void Kernel::fire_timers() {

@@ -27,7 +27,6 @@ Term milliseconds(Duration timeout) {
 
 PortLink::PortLink(Kernel& kernel, const std::vector<Term>& connected)
     : kernel_(kernel),
-      frames_(kMaxFrame),
       connected_(connected.begin(), connected.end()),
       // A worker process may stand at a breakpoint, so nobody listens for its heartbeat.
       heartbeat_at_(kernel.config.beam_creation ? std::nullopt : std::optional(Instant{})) {}
@@ -153,11 +152,6 @@ void PortLink::ended(const ProcessEntry& self, const Term& reason) {
 
 // ---- nodes ----------------------------------------------------------------------------------
 
-void PortLink::connect(ProcessEntry& self, const Term& node) {
-  if (!is_connected(node)) return order(tuple(atom("connect"), node));
-  if (self.monitors_nodes) kernel_.queue.message(self.number, tuple(atom("nodeup"), node));
-}
-
 bool PortLink::is_connected(const Term& node) const {
   return node == kernel_.identity.node() || connected_.contains(node);
 }
@@ -166,21 +160,9 @@ std::vector<Term> PortLink::connected() const {
   return in_term_order({connected_.begin(), connected_.end()});
 }
 
-void PortLink::tell_connected(ProcessEntry& self) {
-  for (const Term& node : connected())
-    kernel_.queue.message(self.number, tuple(atom("nodeup"), node));
-}
-
-void PortLink::limit_reading(bool limited) {
-  if (limited == reading_limited_) return;
-  reading_limited_ = limited;
-  kernel_.effects.emplace_back(PauseReading{kPortConnection, limited});
-}
-
 // ---- inputs ---------------------------------------------------------------------------------
 
 void PortLink::handle_bytes(BytesView bytes) {
-  if (failed_) return;
   frames_.feed(bytes);
   BytesView body;
   for (FrameStatus status = frames_.next(body); status != FrameStatus::need_more;
@@ -188,7 +170,6 @@ void PortLink::handle_bytes(BytesView bytes) {
     if (status == FrameStatus::frame) {
       handle_frame(body);
     } else if (status == FrameStatus::too_large) {
-      failed_ = true;
       return kernel_.halt(to_int(ExitStatus::usage), "the port: " + frames_.error().text);
     }
   }
@@ -310,10 +291,9 @@ void PortLink::handle_exit(const Term& self, const Term& from, const Term& reaso
 void PortLink::handle_called(const Term& id, const Term& result) {
   const auto key = id.as_int64();
   if (!key || calls_.erase(static_cast<RefKey>(*key)) == 0) return;  // given up meanwhile
-  if (result.is_tagged("ok", 2))
-    return kernel_.calls.handle_answer(static_cast<RefKey>(*key), {true, result[1]});
+  const bool ok = result.is_tagged("ok", 2);
   kernel_.calls.handle_answer(static_cast<RefKey>(*key),
-                              {false, result.is_tagged("error", 2) ? result[1] : result});
+                              {ok, ok || result.is_tagged("error", 2) ? result[1] : result});
 }
 
 void PortLink::handle_node(const Term& node, bool up) {

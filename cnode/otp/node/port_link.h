@@ -56,11 +56,8 @@ class PortLink {
   bool take_exit_signal(const Term& from, const Term& to, const Term& reason);
   void bound(const ProcessEntry& self);
   void ended(const ProcessEntry& self, const Term& reason);
-  void connect(ProcessEntry& self, const Term& node);
   bool is_connected(const Term& node) const;
   std::vector<Term> connected() const;  // in the order of terms
-  void tell_connected(ProcessEntry& self);
-  void limit_reading(bool limited);
 
   // ---- inputs -------------------------------------------------------------------------------
   void on_input(std::function<void(ProcessContext&, const Term&)> handler) {
@@ -94,8 +91,7 @@ class PortLink {
   Kernel& kernel_;
   std::function<void(ProcessContext&, const Term&)> handler_;
   FrameReader frames_;
-  Bytes relayed_;  // the pieces of a large input so far
-  bool failed_ = false;
+  Bytes relayed_;              // the pieces of a large input so far
   Bytes output_;               // the frames of this step
   std::size_t unwritten_ = 0;  // of earlier steps
   Bytes orders_;               // of the next frame: their external terms
@@ -107,7 +103,6 @@ class PortLink {
   std::deque<std::pair<Term, Term>> early_;  // pid, message; see kMaxEarlyMessages
   std::optional<Instant> heartbeat_at_;
   LogLimit bad_lines_;
-  bool reading_limited_ = false;
 };
 
 }  // namespace supervisorring

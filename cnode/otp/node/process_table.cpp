@@ -70,7 +70,7 @@ void ProcessTable::unregister_name(ProcessEntry& entry) {
 std::vector<ProcessEntry*> ProcessTable::in_order() {
   std::vector<ProcessEntry*> all;
   all.reserve(entries_.size());
-  for_each([&](ProcessEntry& entry) { all.push_back(&entry); });
+  numbers_.for_each([&](std::uint32_t place) { all.push_back(&entries_[place]); });
   std::ranges::sort(all, {}, &ProcessEntry::number);
   return all;
 }

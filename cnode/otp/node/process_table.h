@@ -106,12 +106,7 @@ class ProcessTable {
 
   std::size_t size() const { return entries_.size(); }
   std::vector<ProcessEntry*> in_order();  // by number: the same in every run
-  // In no order. `visit` adds and removes none.
-  template <class Visit>
-  void for_each(Visit&& visit) {
-    numbers_.for_each([&](std::uint32_t place) { visit(entries_[place]); });
-  }
-  std::vector<Term> names() const;  // in the order of terms
+  std::vector<Term> names() const;        // in the order of terms
 
  private:
   Identity& identity_;

@@ -4,11 +4,9 @@
 // ignore what they do not know.
 #pragma once
 
-#include "otp/node/process.h"
+#include "otp/node/rpc.h"
 
 namespace supervisorring {
-
-class Kernel;
 
 class NetKernel final : public Process {
  public:
@@ -22,8 +20,9 @@ class Rex final : public Process {
 
  private:
   void handle_gen_call(ProcessContext& context, const Term& from, const Term& request);
-  void handle_gen_cast(ProcessContext& context, const Term& request);
   void handle_plain(ProcessContext& context, const Term& from, const Term& request);
+  // `request`: {_, Module, Function, Arguments, _}. False: there are too many processes.
+  bool run(RpcMode mode, const Term& request, const Term& mark);
 
   Kernel& kernel_;
 };

@@ -77,13 +77,13 @@ bool Signals::outside(const Term& target) const {
 }
 
 void Signals::monitor_local(ProcessEntry& self, RefKey key, const Term& ref, ProcessEntry* target,
-                            const Term& as, const Term& object) {
+                            const Term& object) {
   if (target == nullptr || target->ending) {
     kernel_.queue.push({SignalKind::down, self.number, key, object, atom("noproc")});
     return;
   }
   self.watching.at(key).target = target->pid;
-  target->watchers.try_emplace(ref, Watcher{next_order(), self.pid, as});
+  target->watchers.try_emplace(ref, Watcher{next_order(), self.pid, object});
 }
 
 void Signals::monitor(ProcessEntry& self, RefKey key, const Term& ref, const Term& target,
@@ -96,32 +96,23 @@ void Signals::monitor(ProcessEntry& self, RefKey key, const Term& ref, const Ter
     self.watching.try_emplace(key, std::move(watch));
     return kernel_.port->monitor(self.number, key, target);
   }
-  if (target.is_atom()) {
-    const Term object = tuple(target, own_node);
-    watch.target = object;
-    self.watching.try_emplace(key, std::move(watch));
-    monitor_local(self, key, ref, kernel_.processes.find_name(target), object, object);
-  } else if (target.is_pid() && target.node() == own_node) {
-    watch.target = target;
-    self.watching.try_emplace(key, std::move(watch));
-    monitor_local(self, key, ref, kernel_.processes.find_pid(target), target, target);
-  } else if (target.is_tuple(2) && target[0].is_atom() && target[1].is_atom()) {
-    if (target[1] == own_node) return monitor(self, key, ref, target[0], std::move(watch));
-    watch.target = target;
-    self.watching.try_emplace(key, std::move(watch));
-    tie(target[1], self, Tie::watching);
-    kernel_.connections.send(target[1], Connect::yes, self.pid, MonitorP{self.pid, target[0], ref});
-  } else if (target.is_pid()) {
-    watch.target = target;
-    self.watching.try_emplace(key, std::move(watch));
-    tie(target.node(), self, Tie::watching);
-    kernel_.connections.send(target.node(), Connect::yes, self.pid,
-                             MonitorP{self.pid, target, ref});
-  } else {
-    watch.target = Term();
-    self.watching.try_emplace(key, std::move(watch));
-    kernel_.queue.push({SignalKind::down, self.number, key, target, atom("badarg")});
-  }
+  const bool is_name_at_node = target.is_tuple(2) && target[0].is_atom() && target[1].is_atom();
+  if (is_name_at_node && target[1] == own_node)
+    return monitor(self, key, ref, target[0], std::move(watch));
+
+  const bool is_valid = target.is_atom() || target.is_pid() || is_name_at_node;
+  const Term object = target.is_atom() ? tuple(target, own_node) : target;
+  watch.target = is_valid ? object : Term();
+  self.watching.try_emplace(key, std::move(watch));
+  if (!is_valid)
+    return kernel_.queue.push({SignalKind::down, self.number, key, target, atom("badarg")});
+
+  const Term& node = node_of(object);
+  if (node == own_node)
+    return monitor_local(self, key, ref, kernel_.processes.find_target(target), object);
+  tie(node, self, Tie::watching);
+  kernel_.connections.send(node, Connect::yes, self.pid,
+                           MonitorP{self.pid, target.is_pid() ? target : target[0], ref});
 }
 
 void Signals::demonitor(ProcessEntry& self, RefKey key, const Term& ref) {
@@ -383,9 +374,7 @@ void Signals::perform_exit(ProcessEntry& self, const Term& from, const Term& rea
   }
   if (self.trap_exit) {
     kernel_.deliver(self, tuple(atom("EXIT"), from, reason));
-  } else if (self.of_the_node) {
-    return;
-  } else if (!reason.is_atom("normal") || from == self.pid) {
+  } else if (!self.of_the_node && (!reason.is_atom("normal") || from == self.pid)) {
     end(self, reason);
   }
 }

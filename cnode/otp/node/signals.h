@@ -65,7 +65,7 @@ class Signals {
 
  private:
   void monitor_local(ProcessEntry& self, RefKey key, const Term& ref, ProcessEntry* target,
-                     const Term& as, const Term& object);
+                     const Term& object);
   void refuse_exit(const ProcessEntry& self, const Term& from, const Term& reason);
   void release_watches(ProcessEntry& self);
   void tell_links(ProcessEntry& self, const Term& reason);

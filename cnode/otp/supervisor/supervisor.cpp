@@ -109,14 +109,13 @@ void Supervisor::start_failed(StartToken token, const Term& failure, Instant now
     }
     return forget(seq, id, now);
   }
+  if (answer) reply(call, tuple(atom("error"), reason));
   if (kind == StartKind::on_call) {
     child.state = ChildState::down;
-    if (answer) reply(call, tuple(atom("error"), reason));
     if (stop_reason_) return continue_stop(now);
     run_waiting(id, now);
     return go_on_with_group(now);
   }
-  if (answer) reply(call, tuple(atom("error"), reason));
   if (!child.busy->abandoned) report_error("start_error", child, reason);
   if (stop_reason_) {
     child.state = ChildState::down;
@@ -717,11 +716,8 @@ void Supervisor::restart_group(Seq failed, Instant now) {
 }
 
 void Supervisor::await_turn(Seq seq, Child& child) {
-  group_stops_.erase(seq);
+  await_attempt(seq, child);
   group_starts_.insert(seq);
-  child.state = ChildState::restarting;
-  make_busy(child).start_kind = StartKind::restart;
-  changed(child.spec->id);
 }
 
 void Supervisor::go_on_with_group(Instant now) {

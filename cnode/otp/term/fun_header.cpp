@@ -72,9 +72,7 @@ FunHeader read_fun_header(BytesView external) noexcept {
   HeaderReader in(external);
   const std::uint32_t tag = in.number(1);
   if (tag == NEW_FUN_EXT) {
-    in.take(4);
-    header.arity = in.number(1);
-    in.take(16 + 4);
+    in.take(4 + 1 + 16 + 4);  // size, arity, uniq, index
     header.free_count = in.number(4);
   } else if (tag == FUN_EXT) {
     header.free_count = in.number(4);

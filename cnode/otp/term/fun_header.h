@@ -11,7 +11,6 @@ struct FunHeader {
   std::uint32_t index = 0;  // NEW_FUN_EXT: OldIndex
   std::uint32_t uniq = 0;   // NEW_FUN_EXT: OldUniq
   std::uint32_t free_count = 0;
-  unsigned arity = 0;     // NEW_FUN_EXT only
   bool readable = false;  // false for bytes that are no closure
 };
 

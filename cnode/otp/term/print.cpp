@@ -9,6 +9,7 @@
 #include "otp/term/fun_header.h"
 #include "otp/term/native_record.h"
 #include "otp/term/number_text.h"
+#include "otp/term/reason_text.h"
 #include "otp/term/term_node.h"
 #include "otp/term/utf8.h"
 #include "otp/util/small_stack.h"
@@ -70,13 +71,7 @@ class Printer {
   std::string run(const Term& term) && {
     print(term);
     while (!runs_.empty() && !full()) step();
-    if (out_.size() > limit_) {
-      std::size_t end = limit_;
-      while (end > 0 && (static_cast<unsigned char>(out_[end]) & 0xC0) == 0x80) --end;
-      out_.resize(end);
-      out_ += "...";
-    }
-    return std::move(out_);
+    return full() ? shortened(out_, limit_) : std::move(out_);
   }
 
  private:

@@ -42,15 +42,14 @@ callers(#test{callers = Callers}) -> Callers.
 note_own_cast(Request, #ring{child = Child}) -> supervisorring_callers:note_cast(Child, Request);
 note_own_cast(_Request, #test{}) -> ok.
 
-%% The server has given its handler a job. Only a request counts as a use.
+%% The server has given its handler a job, or begins a write. Only a request counts as a use.
 -spec note_job(request | other, host()) -> ok.
-note_job(_Kind, #ring{}) -> ok;
-note_job(Kind, #test{} = Host) -> stir(Kind, Host).
-
-%% The step comes last, so whoever has seen it counted can rely on the owner's having the message.
-stir(_Kind, #test{scope = #scope{owner = none}}) ->
+note_job(_Kind, #ring{}) ->
     ok;
-stir(Kind, #test{child = Child, scope = #scope{owner = Owner} = Scope}) ->
+note_job(_Kind, #test{scope = #scope{owner = none}}) ->
+    ok;
+%% The step comes last, so whoever has seen it counted can rely on the owner's having the message.
+note_job(Kind, #test{child = Child, scope = #scope{owner = Owner} = Scope}) ->
     Owner ! {stirred, Child, Kind},
     supervisorring_test_scope:count_step(Scope).
 
@@ -83,7 +82,7 @@ read_rows(Query, #test{table = Table}) -> {ok, supervisorring_test_table:read_ro
 begin_commit(Save, Edits, #ring{}) ->
     supervisorring_checkpoint:begin_commit(Save, Edits);
 begin_commit(Save, Edits, #test{table = Table} = Host) ->
-    stir(other, Host),
+    note_job(other, Host),
     {supervisorring_test_table:commit(Table, Save, Edits), test}.
 
 -spec commit_result(Message :: tuple(), Generation :: term()) ->

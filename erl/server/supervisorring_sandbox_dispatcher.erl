@@ -5,10 +5,10 @@
 %% still delivered.
 %%
 %% The clock moves only while all servers are at rest. The dispatcher sends requests to those that
-%% have reported a job or a write (supervisorring_sandbox_activity), and takes the next due time
-%% from an index (supervisorring_sandbox_agenda). A message to a pid can wake any other active
-%% server, so it also reads the status of their processes at each instant. That takes about 8
-%% reductions for each, whereas a timer takes 1,700. A passivated server costs nothing.
+%% have reported a job or a write, and takes the next due time from an index. Both are in
+%% supervisorring_sandbox_agenda. A message to a pid can wake any other active server, so it also
+%% reads the status of their processes at each instant. That takes about 8 reductions for each,
+%% whereas a timer takes 1,700. A passivated server costs nothing.
 -module(supervisorring_sandbox_dispatcher).
 
 -include("supervisorring_test.hrl").
@@ -29,6 +29,12 @@
 -define(ROWS, supervisorring_test_rows).
 %% Servers that answer each other for ever reach this within seconds.
 -define(MAX_ROUNDS, 10000).
+%% These are the defaults of RetryPolicy in cnode/worker/server/message_rows.h.
+-define(ATTEMPTS, 10).
+-define(BACKOFF_MS, {250, 30000}).
+%% So many doublings take any pause beyond the longest one that an option can name.
+-define(MAX_DOUBLINGS, 48).
+-define(REASON_CHARS, 500).
 
 %% Moves the clock on from one due time to the next, and delivers all that is due at each.
 %% Returns the first failure. `endless' names the servers that still have messages or timers.
@@ -152,15 +158,23 @@ postpone(Ms, Server, Row, Scope) ->
         Outcome -> Outcome
     end.
 
-retry(Reason, Server, Row, Scope) ->
-    case supervisorring_sandbox_retries:next_attempt(Row) of
-        {Ms, Counted} -> postpone(Ms, Server, Counted, Scope);
-        none -> bury(Reason, Server, Row, Scope)
+%% This follows timer_firing.cpp and message_delivery.cpp in cnode/supervision/timers/, which do it
+%% on a ring.
+retry(Reason, Server, #row{notes = Notes} = Row, Scope) ->
+    Earlier = ?ROWS:crashes(Row),
+    {First, Longest} = maps:get(backoff, Notes, ?BACKOFF_MS),
+
+    case Earlier + 1 < maps:get(attempts, Notes, ?ATTEMPTS) of
+        true ->
+            Ms = min(First bsl min(Earlier, ?MAX_DOUBLINGS), Longest),
+            postpone(Ms, Server, ?ROWS:with_crashes(Earlier + 1, Row), Scope);
+        false ->
+            bury(Reason, Server, Row, Scope)
     end.
 
 bury(Reason, Server, Row, Scope) ->
     Now = supervisorring_test_scope:clock(Scope),
-    Letter = supervisorring_sandbox_retries:dead_letter(Server, Row, Reason, Now),
+    Letter = dead_letter(Server, Row, Reason, Now),
     Target = target(Server, Row),
 
     case at(Target, fun(Pid) -> save_letter(Pid, Letter, Server, Row, Now) end, Row, Scope) of
@@ -175,6 +189,14 @@ bury(Reason, Server, Row, Scope) ->
         Outcome -> Outcome
     end.
 
+dead_letter(Sender, #row{queue = {message, _}, body = {Bytes, _, _}}, Reason, Now) ->
+    {cast, Bytes, {from, Sender}, text(Reason), Now};
+dead_letter(_Server, #row{queue = {timer, Name}, body = {Callback, Bytes, _, _, _}}, Reason, Now) ->
+    {Callback, Bytes, {name, Name}, text(Reason), Now}.
+
+text(Reason) ->
+    unicode:characters_to_binary(io_lib:format("~0tp", [Reason], [{chars_limit, ?REASON_CHARS}])).
+
 save_letter(Pid, Letter, _Server, #row{queue = {timer, _}} = Row, Now) ->
     ?ROWS:bury_timer(Pid, Row, ?ROWS:periodic_time(Row, Now), Letter);
 save_letter(Pid, Letter, Sender, #row{queue = {message, _}} = Row, _Now) ->
@@ -187,7 +209,7 @@ emit_burial({Sup, Id}, {_Callback, Bytes, {FromOrName, Source}, Reason, _At}) ->
 %% An activation works for the callers of the row that causes it.
 at({Sup, _} = Name, Request, Row, #scope{servers = Servers} = Scope)
   when is_map_key(Sup, Servers) ->
-    case ?OWNER:activate(Name, ?ROWS:callers(Row), infinity, Scope) of
+    case ?OWNER:activate(Name, ?ROWS:callers(Row), none, infinity, Scope) of
         {ok, Pid} -> Request(Pid);
         {error, Reason} -> {unavailable, Reason}
     end;

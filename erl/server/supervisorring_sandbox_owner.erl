@@ -8,7 +8,7 @@
 
 -include("supervisorring_test.hrl").
 
--export([start/2, stop/1, activate/4, activate/5, cast/3, await/2, whereis/2]).
+-export([start/2, stop/1, activate/5, cast/3, await/2, whereis/2]).
 -export([terminate_server/2, remove/2, allow/2, tables/1, table/2]).
 -export([restless/1, visited/2, next_time/2, due/3, passivate/3, note_use/2]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
@@ -16,7 +16,7 @@
 -type scope() :: supervisorring_test_scope:scope().
 -type name() :: supervisorring:child_name().
 -type time() :: supervisorring_requests:time().
--type visit() :: {name(), supervisorring_sandbox_activity:mark()}.
+-type visit() :: {name(), supervisorring_sandbox_agenda:mark()}.
 -type request() :: {activate, supervisorring_handler:cause()} | {cast, term(), Callers :: [pid()]}
                  | await | terminate | remove.
 
@@ -33,11 +33,8 @@
                   allowed = [] :: [pid()],
                   tables = #{} :: #{name() => ets:table()},
                   instances = #{} :: #{name() => #instance{}},
-                  activity :: supervisorring_sandbox_activity:activity(),
-                  %% It has each server as that was when it was last visited.
                   agenda :: supervisorring_sandbox_agenda:agenda()}).
 
--define(ACTIVITY, supervisorring_sandbox_activity).
 -define(AGENDA, supervisorring_sandbox_agenda).
 %% This is the default of a child spec.
 -define(SHUTDOWN_MS, 5000).
@@ -55,10 +52,6 @@ start(Scope, PassivateAfter) ->
 stop(#scope{owner = Owner}) -> gen_server:stop(Owner).
 
 %% All other functions exit with {sandbox_ended, _} once the sandbox has ended.
--spec activate(name(), Callers :: [pid()], timeout(), scope()) ->
-          {ok, pid()} | {error, Reason :: term()}.
-activate(Name, Callers, Timeout, Scope) -> activate(Name, Callers, none, Timeout, Scope).
-
 -spec activate(name(), Callers :: [pid()], supervisorring_meta:meta(), timeout(), scope()) ->
           {ok, pid()} | {error, Reason :: term()}.
 activate(Name, Callers, Meta, Timeout, Scope) ->
@@ -145,7 +138,7 @@ init({Given, PassivateAfter, Classes, [Test | _] = Callers}) ->
                   _ -> maps:from_keys(Classes, supervisorring_test_workers:start(Scope))
               end,
     {ok, #sandbox{scope = Scope, callers = Callers, passivate_after = PassivateAfter,
-                  workers = Workers, activity = ?ACTIVITY:new(), agenda = ?AGENDA:new()}}.
+                  workers = Workers, agenda = ?AGENDA:new()}}.
 
 -spec handle_call(term(), gen_server:from(), #sandbox{}) ->
           {reply, term(), #sandbox{}} | {noreply, #sandbox{}}.
@@ -160,9 +153,9 @@ handle_call({whereis, Name}, _From, Sandbox) ->
     end;
 handle_call({allow, Pid}, _From, #sandbox{allowed = Allowed} = Sandbox) ->
     {reply, supervisorring_test_scope:allow(Pid), Sandbox#sandbox{allowed = [Pid | Allowed]}};
-handle_call(restless, _From, #sandbox{activity = Before} = Sandbox) ->
-    {Visits, Activity} = ?ACTIVITY:restless(Before),
-    {reply, Visits, Sandbox#sandbox{activity = Activity}};
+handle_call(restless, _From, #sandbox{agenda = Before} = Sandbox) ->
+    {Visits, Agenda} = ?AGENDA:restless(Before),
+    {reply, Visits, Sandbox#sandbox{agenda = Agenda}};
 handle_call({visited, Visits}, _From, Sandbox) ->
     {reply, ok, lists:foldl(fun note_visit/2, Sandbox, Visits)};
 handle_call({next_time, Skipped}, _From, #sandbox{agenda = Agenda} = Sandbox) ->
@@ -195,8 +188,8 @@ handle_cast({ended, Name, Reason}, #sandbox{tables = Tables} = Sandbox) ->
     {noreply, serve_all(Name, Waiting, Rest)}.
 
 -spec handle_info(term(), #sandbox{}) -> {noreply, #sandbox{}} | {stop, term(), #sandbox{}}.
-handle_info({stirred, Name, Kind}, #sandbox{activity = Activity} = Sandbox) ->
-    {noreply, used(Kind, Name, Sandbox#sandbox{activity = ?ACTIVITY:stir(Name, Activity)})};
+handle_info({stirred, Name, Kind}, #sandbox{agenda = Agenda} = Sandbox) ->
+    {noreply, used(Kind, Name, Sandbox#sandbox{agenda = ?AGENDA:stir(Name, Agenda)})};
 handle_info({passivate, Name, Pid}, Sandbox) ->
     case status(Name, Sandbox) of
         {running, Pid} ->
@@ -289,9 +282,9 @@ saved_rows(Name, #sandbox{tables = Tables}) ->
 
 %% Activity
 
-stir(Name, #sandbox{activity = Activity, scope = Scope} = Sandbox) ->
+stir(Name, #sandbox{agenda = Agenda, scope = Scope} = Sandbox) ->
     supervisorring_test_scope:count_step(Scope),
-    Sandbox#sandbox{activity = ?ACTIVITY:stir(Name, Activity)}.
+    Sandbox#sandbox{agenda = ?AGENDA:stir(Name, Agenda)}.
 
 used(Kind, Name, #sandbox{instances = Instances, scope = Scope} = Sandbox) ->
     case Instances of
@@ -302,15 +295,14 @@ used(Kind, Name, #sandbox{instances = Instances, scope = Scope} = Sandbox) ->
             Sandbox
     end.
 
-note_visit({Name, _Mark} = Visit, #sandbox{activity = Activity, agenda = Agenda} = Sandbox) ->
+note_visit({Name, _Mark} = Visit, #sandbox{agenda = Agenda} = Sandbox) ->
     Rows = saved_rows(Name, Sandbox),
     case status(Name, Sandbox) of
         {running, Pid} ->
-            Sandbox#sandbox{activity = ?ACTIVITY:rest(Visit, Pid, Activity),
-                            agenda = ?AGENDA:set(Name, Rows, passivation(Name, Sandbox), Agenda)};
+            Passivation = passivation(Name, Sandbox),
+            Sandbox#sandbox{agenda = ?AGENDA:visited(Visit, Pid, Rows, Passivation, Agenda)};
         passive ->
-            Sandbox#sandbox{activity = ?ACTIVITY:rest(Visit, undefined, Activity),
-                            agenda = ?AGENDA:set(Name, Rows, never, Agenda)};
+            Sandbox#sandbox{agenda = ?AGENDA:visited(Visit, undefined, Rows, never, Agenda)};
         %% It has ended or begun since its visit, so it needs another one.
         changing ->
             stir(Name, Sandbox)

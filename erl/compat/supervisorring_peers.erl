@@ -123,15 +123,12 @@ due(Nodes, Shared, #{up := Up} = Peers) ->
 
 %% These were told changes, and a relay will answer.
 -spec asked([node()], t()) -> t().
-asked(Nodes, #{up := Up} = Peers) ->
+asked(Nodes, Peers) ->
     Now = now_ms(),
-    Peers#{up := maps:map(fun(Node, #{asked_ms := none} = Peer) ->
-                                 case lists:member(Node, Nodes) of
-                                     true -> Peer#{asked_ms := Now};
-                                     false -> Peer
-                                 end;
-                             (_Node, Peer) -> Peer
-                          end, Up)}.
+    Ask = fun(#{asked_ms := none} = Peer) -> Peer#{asked_ms := Now};
+             (Peer) -> Peer
+          end,
+    lists:foldl(fun(Node, Acc) -> update(Node, Ask, Acc) end, Peers, Nodes).
 
 %% Once a second. A member that the relay tells everything hears only how much that was.
 -spec greet(node(), Relay :: node(), supervisorring_shared:t(), t()) -> t().
@@ -172,13 +169,7 @@ tell_one(Node, {N, State} = Now, Last, #{name := Name, up := Up} = Peers) ->
         #{} ->
             Whole = State#{supervisorring => {self(), N}},
             ok = supervisorring_remote:cast({Name, Node}, {reconcile, Whole}),
-            {Peers#{up := told(Node, Now, Up)}, Last}
-    end.
-
-told(Node, Told, Up) ->
-    case Up of
-        #{Node := Peer} -> Up#{Node := Peer#{told := Told}};
-        #{} -> Up
+            {update(Node, fun(Peer) -> Peer#{told := Now} end, Peers), Last}
     end.
 
 %% The last part has the number of the state.
@@ -190,13 +181,10 @@ send_parts(To, Base, N, [Patch | Rest]) ->
 
 %% It has what it was told under that number. Otherwise it is told the whole state next.
 -spec has_of_this(node(), N :: non_neg_integer(), t()) -> t().
-has_of_this(Node, N, #{up := Up} = Peers) ->
-    case Up of
-        #{Node := #{told := {Told, _}} = Peer} when Told =/= N ->
-            Peers#{up := Up#{Node := Peer#{told := ?NOTHING}}};
-        #{} ->
-            Peers
-    end.
+has_of_this(Node, N, Peers) ->
+    update(Node, fun(#{told := {Told, _}} = Peer) when Told =/= N -> Peer#{told := ?NOTHING};
+                    (Peer) -> Peer
+                 end, Peers).
 
 %% The number of what came from it last.
 -spec heard_of(node(), t()) -> non_neg_integer().
@@ -210,23 +198,15 @@ heard_of(Node, #{up := Up}) ->
 
 %% Keeps what a member has said. The pid of one that runs the original is `undefined'.
 -spec said(node(), pid() | undefined, {non_neg_integer(), map()}, t()) -> t().
-said(Node, Pid, {N, Said}, #{up := Up} = Peers) ->
-    case Up of
-        #{Node := Peer} ->
-            Got = {N, maps:remove(supervisorring, Said)},
-            Heard = (life(Pid, Peer))#{got := Got, heard_ms := now_ms(), asked_ms := none},
-            Peers#{up := Up#{Node := Heard}};
-        #{} ->
-            Peers
-    end.
+said(Node, Pid, {N, Said}, Peers) ->
+    update(Node, fun(Peer) ->
+        Got = {N, maps:remove(supervisorring, Said)},
+        (life(Pid, Peer))#{got := Got, heard_ms := now_ms(), asked_ms := none}
+    end, Peers).
 
 %% A member has what another one has said.
 -spec has(node(), t()) -> t().
-has(Node, #{up := Up} = Peers) ->
-    case Up of
-        #{Node := Peer} -> Peers#{up := Up#{Node := Peer#{heard_ms := now_ms()}}};
-        #{} -> Peers
-    end.
+has(Node, Peers) -> update(Node, fun(Peer) -> Peer#{heard_ms := now_ms()} end, Peers).
 
 %% Whether this member has heard that much of a process.
 -spec has_heard(pid(), N :: non_neg_integer(), t()) -> boolean().
@@ -272,6 +252,13 @@ patched(Pid, Base, Patch, #{up := Up}) ->
           end,
     try {ok, #{} = supervisorring_patch:patch(Patch, Got)}
     catch error:_ -> unknown
+    end.
+
+%% Nothing is kept of a member that is not up.
+update(Node, Change, #{up := Up} = Peers) ->
+    case Up of
+        #{Node := Peer} -> Peers#{up := Up#{Node := Change(Peer)}};
+        #{} -> Peers
     end.
 
 now_ms() -> erlang:monotonic_time(millisecond).

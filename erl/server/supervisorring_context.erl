@@ -5,8 +5,8 @@
 -include("../supervisorring.hrl").
 
 -export([open/2, open_call/3, note_inherited_meta/0, returned/1, take_events/0]).
--export([inner_call/2, keyed_call/1, inner_reply/1, blocked/0]).
--export([delete_if_own/1, passivate_if_own/1, post/1, after_save/1, is_saved/0, ask_front/2]).
+-export([inner_call/2, keyed_call/1, inner_reply/1, blocked/0, require_saved/1, ask_front/2]).
+-export([delete_if_own/1, passivate_if_own/1, post/1, after_save/1]).
 
 -type child() :: supervisorring:child_name().
 -type request() :: none | {supervisorring_requests:key(), Keep :: supervisorring_requests:time()}.
@@ -147,27 +147,26 @@ of_activation(Post, _Context) ->
 
 -spec after_save(fun(() -> term())) -> ok.
 after_save(Fun) when is_function(Fun, 0) ->
-    case get(?HANDLER_KEY) of
-        #context{posts = Posts, effects = Effects} = Context when Posts =/= refused ->
-            Effect = {Fun, supervisorring_callers:own(), supervisorring_meta:own(),
-                      logger:get_process_metadata()},
-            set(Context#context{effects = [Effect | Effects]});
-        _ ->
-            error({supervisorring, {not_in_a_handler, after_save},
-                   {expected, <<"a callback of a server on demand, other than terminate/2">>}})
-    end;
+    require_saved(after_save),
+    #context{effects = Effects} = Context = get(?HANDLER_KEY),
+    Effect = {Fun, supervisorring_callers:own(), supervisorring_meta:own(),
+              logger:get_process_metadata()},
+    set(Context#context{effects = [Effect | Effects]});
 after_save(Other) ->
     error({supervisorring, {bad_function, Other}, {expected, <<"a function without arguments">>}}).
 
-%% Tells whether the calling process runs a callback whose step can be saved.
--spec is_saved() -> boolean().
-is_saved() ->
+%% Raises an error for that function unless the caller runs a callback whose step can be saved.
+-spec require_saved(Function :: atom()) -> ok.
+require_saved(Function) ->
     case get(?HANDLER_KEY) of
-        #context{posts = Posts} -> Posts =/= refused;
-        undefined -> false
+        #context{posts = Posts} when Posts =/= refused ->
+            ok;
+        _ ->
+            error({supervisorring, {not_in_a_handler, Function},
+                   {expected, <<"a callback of a server on demand, other than terminate/2">>}})
     end.
 
-%% REQUIRES: is_saved().
+%% REQUIRES: the caller runs such a callback.
 -spec ask_front(post | view_rows | store_failed, Argument :: term()) -> Answer :: term().
 ask_front(Tag, Argument) ->
     Alias = monitor(process, server(), [{alias, reply_demonitor}]),

@@ -329,13 +329,8 @@ read(Query, #rows{host = Host}) ->
 %% The callback
 
 rows(Function) ->
-    case supervisorring_context:is_saved() of
-        true ->
-            erlang:get(?MODULE);
-        false ->
-            error({supervisorring, {not_in_a_handler, Function},
-                   {expected, <<"a callback of a server on demand, other than terminate/2">>}})
-    end.
+    supervisorring_context:require_saved(Function),
+    erlang:get(?MODULE).
 
 set(Rows) ->
     erlang:put(?MODULE, Rows),

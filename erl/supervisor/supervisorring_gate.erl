@@ -364,20 +364,19 @@ check_drained(Key, #pause{open = Open} = Pause, State) when map_size(Open) =:= 0
     drained(Key, Pause, State);
 check_drained(Key, Pause, State) -> set_pause(Key, Pause, State).
 
-drained(Key, #pause{draining = {_, {passivate, Pid, _}, Timer}} = Pause, State) ->
-    _ = erlang:cancel_timer(Timer, [{async, true}, {info, false}]),
-    _ = erlang:monitor(process, Pid, [{tag, {passivated, Key}}]),
-    gen_server:cast(Pid, '$passivate'),
-    set_pause(Key, Pause#pause{open = #{}, draining = none}, State);
-drained(Key, #pause{draining = {Command, {pause, Pid, Suspend, Ms}, Timer}} = Pause, State) ->
+drained(Key, #pause{draining = {Command, Verb, Timer}} = Pause, State) ->
     _ = erlang:cancel_timer(Timer, [{async, true}, {info, false}]),
     Drained = Pause#pause{open = #{}, draining = none},
-    case Suspend of
-        true ->
+    case Verb of
+        {passivate, Pid, _Ms} ->
+            _ = erlang:monitor(process, Pid, [{tag, {passivated, Key}}]),
+            gen_server:cast(Pid, '$passivate'),
+            set_pause(Key, Drained, State);
+        {pause, _Pid, _Suspend = true, Ms} ->
             Guarded = guarded(Key, Drained),
             supervisorring_transfer:suspend(Guarded#pause.guard, Command, Ms),
             set_pause(Key, Guarded, State);
-        false ->
+        {pause, Pid, _Suspend = false, _Ms} ->
             report(Key, Command, {paused, Pid}),
             set_pause(Key, Drained, State)
     end.

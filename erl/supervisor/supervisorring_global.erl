@@ -83,11 +83,10 @@ with_disclosure(#{on_demand := Module} = Flags) ->
 with_disclosure(Flags) ->
     Flags.
 
-%% See cnode/api/data/clear.h. A member that gets into no view is waiting for others, who have the
-%% data.
+%% See cnode/api/data/unowned_data.h. A member that gets into no view is waiting for others, who
+%% have the data.
 clear(Sup, Specs, LeftMs) ->
-    Ids = [case Spec of #{id := Id} -> Id; _ -> element(1, Spec) end
-           || Spec <- Specs, not is_handler(Spec)],
+    Ids = [supervisorring_specs:id(Spec) || Spec <- Specs, not is_handler(Spec)],
     case supervisorring_inputs:request(clear, [Sup, Ids]) of
         wait when LeftMs > 0 -> timer:sleep(10), clear(Sup, Specs, LeftMs - 10);
         {error, Why} -> throw({stop, {not_cleared, Why}});

@@ -216,9 +216,7 @@ migrate_from_kept(Module, Child, Other, Kept) ->
     end,
     ?RAN(none).
 
-has_migrate(Module, Arity) ->
-    _ = code:ensure_loaded(Module),
-    erlang:function_exported(Module, migrate, Arity).
+has_migrate(Module, Arity) -> supervisorring_code:is_callable(Module, migrate, Arity).
 
 run({_Module, Function, [_Child | Pids]} = Call, Ms, #guard{key = {Sup, Id}} = Before) ->
     Event = supervisorring_emitter:span(#{supervisor => Sup, id => Id, from => node(),

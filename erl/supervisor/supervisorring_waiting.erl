@@ -20,8 +20,7 @@
 -record(waiting,
         {queues = #{} :: #{key() => #{Place :: integer() => item()}},
          total = 0 :: non_neg_integer(),
-         first = 0 :: integer(), % a place before all others
-         next = 1 :: integer(),  % one behind them
+         next = 1 :: integer(), % a place behind all others
          callers = #{} :: #{monitor() => {key(), ticket()}},
          places = #{} :: #{ticket() => Place :: integer()}}).
 -opaque waiting() :: #waiting{}.
@@ -63,25 +62,18 @@ has_room(Key, Waiting) ->
 enter({Caller, _} = From, Ticket, Key,
       #waiting{callers = Callers, places = Places, next = Next} = Waiting) ->
     Monitor = supervisorring_remote:monitor(Caller, 'DOWN'),
-    append({enter, From, Ticket, Monitor}, Key,
+    append([{enter, From, Ticket, Monitor}], Key,
            Waiting#waiting{callers = Callers#{Monitor => {Key, Ticket}},
                            places = Places#{Ticket => Next}}).
 
 %% A cast, behind the others.
 -spec cast(Request :: term(), key(), waiting()) -> waiting().
 cast(Request, Key, Waiting) ->
-    append(timed(Request), Key, Waiting).
+    append([{cast, Request, now_ms() + ?CAST_TIMEOUT_MS}], Key, Waiting).
 
-append(Item, Key, #waiting{next = Next} = Waiting) ->
-    set_queue(Key, (queue(Key, Waiting))#{Next => Item}, Waiting#waiting{next = Next + 1}).
-
-timed(Request) ->
-    {cast, Request, now_ms() + ?CAST_TIMEOUT_MS}.
-
-put_first(Casts, Key, #waiting{first = First} = Waiting) ->
-    Before = First - length(Casts),
-    Placed = maps:from_list(lists:enumerate(Before + 1, Casts)),
-    set_queue(Key, maps:merge(queue(Key, Waiting), Placed), Waiting#waiting{first = Before}).
+append(Items, Key, #waiting{next = Next} = Waiting) ->
+    Queue = maps:merge(queue(Key, Waiting), maps:from_list(lists:enumerate(Next, Items))),
+    set_queue(Key, Queue, Waiting#waiting{next = Next + length(Items)}).
 
 %% All that waits for the child, taken out.
 -spec take(key(), waiting()) -> {Casts :: [term()], Callers :: [gen_server:from()], waiting()}.
@@ -101,7 +93,7 @@ deliver(Key, Waiting) ->
     case supervisorring_tickets:running(Key) of
         undefined ->
             [supervisorring_remote:reply(From, again) || {enter, From, _, _} <- Items],
-            put_first([Item || {cast, _, _} = Item <- Items], Key, Rest);
+            append([Item || {cast, _, _} = Item <- Items], Key, Rest);
         Pid ->
             [deliver(Item, Key, Pid) || Item <- Items],
             Rest
@@ -131,7 +123,7 @@ drop_late({Sup, Id} = Key, Waiting) ->
         supervisorring_background:log(
           warning, "supervisorring: ~b casts to ~tP of ~tp are dropped: it has not run for ~b s",
           [length(Late), Id, 10, Sup, ?CAST_TIMEOUT_MS div 1000]),
-    put_first(InTime, Key, Rest).
+    append(InTime, Key, Rest).
 
 %% A monitored process is gone. If it waited, for which child.
 -spec caller_gone(monitor(), waiting()) -> {key(), waiting()} | none.

@@ -3,7 +3,6 @@
 
 #include <map>
 #include <memory>
-#include <vector>
 
 #include "storage/checkpoints/epoch_bounds.h"
 #include "storage/checkpoints/read_queue.h"

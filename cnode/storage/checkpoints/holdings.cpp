@@ -100,7 +100,7 @@ void Holdings::changed(const store::Key& key) {
   const store::Versions& versions = record->versions;
   if (versions.empty()) return;
   if (versions.size() > 1 ||
-      std::ranges::count(holder(*child).basis(key.part), versions[0].dot) == 0)
+      !std::ranges::contains(holder(*child).basis(key.part), versions[0].dot))
     contested_[child->supervisor].try_emplace(child->id);
 }
 
@@ -257,8 +257,8 @@ void Holdings::inherit(const Child& child) {
   for (const store::RecordPtr& record : records) {
     Basis& basis = bases[record->key.part];
     for (const store::Version& version : record->versions)
-      if (std::ranges::count(basis, version.dot) == 0 &&
-          (!version.value || std::ranges::count(writers.elements(), writer_term(version.dot)) > 0))
+      if (!std::ranges::contains(basis, version.dot) &&
+          (!version.value || std::ranges::contains(writers.elements(), writer_term(version.dot))))
         basis.push_back(version.dot);
     own.bases[record->key.part] = {basis};
   }

@@ -33,7 +33,7 @@ bool has_spoken(const PeerInfo* peer) { return peer != nullptr && (peer->hello |
 void ReplicaDriver::start(const EmbeddedOptions& options, std::uint64_t seed) {
   options_ = options;
   const store::Writer writer{static_cast<std::int64_t>(std::mt19937_64(seed)() >> 5) | 1};
-  replica_ = std::make_unique<store::Replica>(store::Member(ring_.self().atom_name()), writer,
+  replica_ = std::make_unique<store::Replica>(member_of(ring_.self()), writer,
                                               has_disk() ? *options.disk : memory_, options.limits);
 }
 
@@ -142,11 +142,10 @@ void ReplicaDriver::ring_changed(ProcessContext& context) {
 std::optional<Result<bool>> ReplicaDriver::handle(ProcessContext& context, const Term& node,
                                                   const Term& body) {
   if (!body.is_tuple(2) || body[0] != kRecordsTopic) return std::nullopt;
-  const store::Member member(node.atom_name());
   step_soon(context);
   auto message = store::decode_message(body[1].is_binary() ? body[1].bytes() : "");
   if (!message) return Result<bool>(Error{"from " + to_text(node, 120) + ": " + message.error()});
-  replica_->received(member, std::move(*message), context.time().now);
+  replica_->received(member_of(node), std::move(*message), context.time().now);
   return Result<bool>(true);
 }
 

@@ -12,7 +12,7 @@ constexpr int kBitsOfWrites = 32;
 constexpr std::int64_t kHighestEpochInNumber = std::int64_t{1} << 30;
 
 bool includes(const Basis& basis, const store::Version& version) {
-  return std::ranges::count(basis, version.dot) > 0;
+  return std::ranges::contains(basis, version.dot);
 }
 
 template <class Rank>

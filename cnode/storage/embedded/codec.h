@@ -8,7 +8,6 @@
 #include <array>
 #include <concepts>
 #include <type_traits>
-#include <variant>
 
 #include "storage/embedded/clock.h"
 #include "storage/interface/types.h"

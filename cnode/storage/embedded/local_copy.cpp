@@ -96,13 +96,13 @@ Result<Change> LocalCopy::write(const Dot& dot, Write write) {
   const RecordPtr old = table_.find(write.key);
   Change change{dot, std::move(write.key), {}, write.floor};
   for (const Version& version : old->versions)
-    if (!write.replaces || std::ranges::count(*write.replaces, version.dot) > 0)
+    if (!write.replaces || std::ranges::contains(*write.replaces, version.dot))
       change.replaces.push_back(version.dot);
   if (write.state) {
     const auto& [epoch, number, value] = *write.state;
     if (auto error = value ? check_size(*value) : std::nullopt) return Error{*std::move(error)};
     if (epoch < std::max(old->floor, write.floor)) return Error{"the epoch is void"};
-    if (write.base && std::ranges::count(change.replaces, *write.base) == 0)
+    if (write.base && !std::ranges::contains(change.replaces, *write.base))
       return Error{"the write does not replace the version on which it is based"};
     const Version* const base = write.base ? old->find(*write.base) : nullptr;
     change.keeps_value = base && value && value->size >= kLeastKeptValue && value == base->value;
@@ -148,7 +148,7 @@ bool LocalCopy::apply_to(const Record& old, const Change& change) {
 bool LocalCopy::change_record(const Record& old, const Change& change) {
   Record record{change.key, {}, old.seen, std::max(old.floor, change.floor)};
   for (const Version& version : old.versions)
-    if (std::ranges::count(change.replaces, version.dot) == 0) record.versions.push_back(version);
+    if (!std::ranges::contains(change.replaces, version.dot)) record.versions.push_back(version);
   const bool adds = change.version && change.version->epoch >= record.floor &&
                     !old.seen.covers(change.dot) && !has_seen(change.key, change.dot);
   const Version* const base = change.base ? old.find(*change.base) : nullptr;

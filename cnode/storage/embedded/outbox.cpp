@@ -217,7 +217,7 @@ std::int64_t Outbox::of_majorities(std::int64_t own, Progress progress) const {
       const Peer* const peer = peers_.heard(voter);
       // A voter in another view may already serve a successor of this member.
       const bool counts =
-          peer && peer->view == group_.view && std::ranges::count(group_.others, voter) > 0;
+          peer && peer->view == group_.view && std::ranges::contains(group_.others, voter);
       numbers.push_back(voter == self_ ? own : counts ? progress(*peer) : 0);
     }
     reached = std::min(reached, reached_by(voters.size() / 2 + 1, numbers));

@@ -1,15 +1,14 @@
 #include "storage/interface/backup_record.h"
 
-#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <utility>
 #include <variant>
 
+#include "cluster/member/server_write.h"
 #include "otp/supervisor/child_spec.h"
 #include "storage/interface/spliced_state.h"
-#include "storage/interface/store.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {

@@ -124,7 +124,7 @@ void ModuleList::amend(const Term& id, const SharedSpec& spec) {
 
 void ModuleList::read(ProcessContext& context, Then then) {
   // Reads do not overlap, unless the open one waits for a BEAM that is no longer up.
-  reads_again_ = reading() && std::ranges::count(nodes_(), read_node_.value_or(Term())) > 0;
+  reads_again_ = reading() && std::ranges::contains(nodes_(), read_node_.value_or(Term()));
   if (reads_again_) return;
 
   const std::uint64_t number = ++reads_;

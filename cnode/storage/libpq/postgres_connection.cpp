@@ -175,7 +175,7 @@ bool PostgresConnection::connect(const std::string& address) {
   values.push_back(nullptr);
   connection_ = pq_.PQconnectStartParams(keys.data(), values.data(), 0);
   const auto notice = [](void* self, const char* text) {
-    if (std::string_view(text).find("synchronous replication") != std::string_view::npos)
+    if (std::string_view(text).contains("synchronous replication"))
       static_cast<PostgresConnection*>(self)->is_unreplicated_ = true;
   };
   pq_.PQsetNoticeProcessor(connection_, notice, this);

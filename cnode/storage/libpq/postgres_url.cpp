@@ -51,7 +51,7 @@ std::optional<Error> take_hosts(PostgresUrl& url) {
   const std::string port = take_parameter(url.parameters, "port");
   // An `@` or `/` in the password shifts a part of it into a field that libpq's errors quote.
   if (port.find_first_not_of("0123456789,") != std::string::npos ||
-      (name + url.parameters["dbname"]).find('@') != std::string::npos)
+      (name + url.parameters["dbname"]).contains('@'))
     return Error{kExpectedUrl};
   auto names = separated_by(',', name), addresses = separated_by(',', address);
   auto ports = separated_by(',', port);
@@ -128,11 +128,11 @@ Result<UrlQuery> translate_query(const Libpq& pq, std::string_view text) {
     if (key == "ssl") {
       if (pair != "ssl=true" && pair != "ssl=false") return Error{"ssl: expected true or false"};
       query.wants_tls = query.wants_tls || pair == "ssl=true";
-    } else if (std::ranges::count(kPoolParameters, key) > 0) {
+    } else if (std::ranges::contains(kPoolParameters, key)) {
       query.ignored.push_back(key);
     } else if (parsed_by_libpq(pq, "postgres://?" + pair)) {
       query.for_libpq += (query.for_libpq.empty() ? "?" : "&") + pair;
-    } else if (text.find('@') != text.npos || text.find("password=") < text.find(pair)) {
+    } else if (text.contains('@') || text.find("password=") < text.find(pair)) {
       return Error{kExpectedUrl};  // The key may be a part of the password.
     } else {
       return Error{"the parameter " + key + " cannot be honoured, since libpq does not take it"};

@@ -1,15 +1,8 @@
 #include "storage/postgres/sql.h"
 
+#include "otp/term/big_endian.h"
+
 namespace supervisorring::sql {
-namespace {
-
-template <class Unsigned>
-void put_big_endian(std::string& out, Unsigned number) {
-  for (std::size_t i = sizeof(number); i-- > 0;)
-    out.push_back(static_cast<char>(number >> (8 * i)));
-}
-
-}  // namespace
 
 Parameter boolean(bool value) { return {Type::boolean, std::string(1, value ? '\1' : '\0')}; }
 Parameter bytea(std::string bytes) { return {Type::bytea, std::move(bytes)}; }
@@ -17,7 +10,7 @@ Parameter text(std::string utf8) { return {Type::text, std::move(utf8)}; }
 
 Parameter bigint(std::int64_t number) {
   Parameter parameter{Type::bigint, {}};
-  put_big_endian(parameter.value, static_cast<std::uint64_t>(number));
+  detail::put64(parameter.value, static_cast<std::uint64_t>(number));
   return parameter;
 }
 
@@ -26,19 +19,16 @@ Parameter bytea_array(const std::vector<std::string_view>& elements) {
   Parameter array{Type::bytea_array, {}};
   for (const std::uint32_t word : {kDimensions, kHasNulls, static_cast<std::uint32_t>(Type::bytea),
                                    static_cast<std::uint32_t>(elements.size()), kLowerBound})
-    put_big_endian(array.value, word);
+    detail::put32(array.value, word);
   for (const std::string_view element : elements) {
-    put_big_endian(array.value, static_cast<std::uint32_t>(element.size()));
+    detail::put32(array.value, static_cast<std::uint32_t>(element.size()));
     array.value += element;
   }
   return array;
 }
 
 std::int64_t Row::bigint(std::size_t i) const {
-  if (bytes(i).size() != 8) return 0;
-  std::uint64_t number = 0;
-  for (const char byte : bytes(i)) number = number << 8 | static_cast<unsigned char>(byte);
-  return static_cast<std::int64_t>(number);
+  return bytes(i).size() == 8 ? static_cast<std::int64_t>(detail::get64(bytes(i), 0)) : 0;
 }
 
 }  // namespace supervisorring::sql

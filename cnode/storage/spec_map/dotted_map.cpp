@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "storage/spec_map/limits.h"
-#include "storage/spec_map/mutation.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring::replica {

@@ -1,6 +1,5 @@
 #include "storage/spec_map/message.h"
 
-#include <array>
 #include <string_view>
 
 #include "storage/spec_map/limits.h"
@@ -100,15 +99,9 @@ static bool read(Elements from, Part& to) {
 }
 static bool read(Elements from, More& to) { return read(from[0], to.fill); }
 static bool read(Elements from, Ask& to) {
-  std::vector<Term> lives;
-  if (!read(from[0], to.cluster) || !read(from[1], to.round) ||
-      !read_list(from[2], to.members, kMaxMembers) || !read_list(from[3], lives, kMaxLives) ||
-      !read(from[4], to.clock))
-    return false;
-  to.lives.resize(lives.size());
-  for (std::size_t i = 0; i < lives.size(); ++i)
-    if (!read(lives[i], to.lives[i])) return false;
-  return to.cluster > 0;
+  return read(from[0], to.cluster) && read(from[1], to.round) &&
+         read_list(from[2], to.members, kMaxMembers) && read_list(from[3], to.lives, kMaxLives) &&
+         read(from[4], to.clock) && to.cluster > 0;
 }
 static bool read(Elements from, Yes& to) { return read(from[0], to.round); }
 
@@ -158,6 +151,9 @@ static Term to_term(const Dot& dot) { return tuple(integer(dot.life), integer(do
 static Term to_term(std::int64_t number) { return integer(number); }
 static Term to_term(const Term& term) { return term; }
 static Term to_term(const Entry& entry) { return tuple(entry.first, to_term(entry.second)); }
+static Term to_term(const Version& version) {
+  return tuple(integer(version.dot.life), integer(version.dot.number), version.value);
+}
 
 template <class Item>
 static Term list_of(const std::vector<Item>& items) {
@@ -217,12 +213,6 @@ Term to_term(const Change& change) {
                list_of(change.kills), change.value ? list({*change.value}) : Term());
 }
 
-Term to_term(const Versions& versions) {
-  std::vector<Term> terms;
-  terms.reserve(versions.size());
-  for (const auto& [dot, value] : versions)
-    terms.push_back(tuple(integer(dot.life), integer(dot.number), value));
-  return Term::list(std::move(terms));
-}
+Term to_term(const Versions& versions) { return list_of(versions); }
 
 }  // namespace supervisorring::replica

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 
 #include "cluster/member/peer_messages.h"
 #include "cluster/member/requests.h"
@@ -84,9 +85,8 @@ void SharedMap::refresh_ring() {
 }
 
 std::vector<Term> SharedMap::view_members() const {
-  std::vector<Term> nodes;
-  for (const View::Member& member : views_.view()->members) nodes.push_back(member.node);
-  return nodes;
+  return views_.view()->members | std::views::transform(&View::Member::node) |
+         std::ranges::to<std::vector>();
 }
 
 void SharedMap::synchronize(ProcessContext& context) {

@@ -36,8 +36,6 @@ class MapFile : public SharedMap::Disk {
   // Creates the file where it is missing. An error is left to open(), which tries again.
   static void create(const std::string& directory);
   static OrFailure<std::unique_ptr<MapFile>> open(const std::string& directory);
-  MapFile(const MapFile&) = delete;
-  MapFile& operator=(const MapFile&) = delete;
 
   // Stores the row kLostRow at once. REQUIRES: start() has not been called.
   std::optional<Failure> mark_as_lost();

@@ -9,6 +9,8 @@
 #include <string>
 #include <string_view>
 
+#include "otp/term/big_endian.h"
+
 namespace supervisorring::sqlite {
 
 namespace {
@@ -80,24 +82,21 @@ int close_log(sqlite3_file* file) {
   return status;
 }
 
-constexpr sqlite3_io_methods log_methods() {
-  using Methods = sqlite3_io_methods;
-  Methods methods{};
-  methods.iVersion = 1;
-  methods.xClose = close_log;
-  methods.xWrite = write_to_log;
-  methods.xRead = read_from_log;
-  methods.xTruncate = flush_first<&Methods::xTruncate>;
-  methods.xSync = flush_first<&Methods::xSync>;
-  methods.xFileSize = flush_first<&Methods::xFileSize>;
-  methods.xLock = pass_on<&Methods::xLock>;
-  methods.xUnlock = pass_on<&Methods::xUnlock>;
-  methods.xCheckReservedLock = pass_on<&Methods::xCheckReservedLock>;
-  methods.xFileControl = pass_on<&Methods::xFileControl>;
-  methods.xSectorSize = pass_on<&Methods::xSectorSize>;
-  methods.xDeviceCharacteristics = pass_on<&Methods::xDeviceCharacteristics>;
-  return methods;
-}
+constexpr sqlite3_io_methods kLogMethods{
+    .iVersion = 1,
+    .xClose = close_log,
+    .xRead = read_from_log,
+    .xWrite = write_to_log,
+    .xTruncate = flush_first<&sqlite3_io_methods::xTruncate>,
+    .xSync = flush_first<&sqlite3_io_methods::xSync>,
+    .xFileSize = flush_first<&sqlite3_io_methods::xFileSize>,
+    .xLock = pass_on<&sqlite3_io_methods::xLock>,
+    .xUnlock = pass_on<&sqlite3_io_methods::xUnlock>,
+    .xCheckReservedLock = pass_on<&sqlite3_io_methods::xCheckReservedLock>,
+    .xFileControl = pass_on<&sqlite3_io_methods::xFileControl>,
+    .xSectorSize = pass_on<&sqlite3_io_methods::xSectorSize>,
+    .xDeviceCharacteristics = pass_on<&sqlite3_io_methods::xDeviceCharacteristics>,
+};
 
 sqlite3_vfs* default_vfs() {
   static sqlite3_vfs* const vfs = sqlite3_vfs_find(nullptr);
@@ -110,11 +109,8 @@ std::string_view unallocated_part(std::string_view page) {
   constexpr char kTableLeaf = 0x0d;
   constexpr std::size_t kCellCount = 3, kFirstCell = 5, kHeaderSize = 8;
   if (page.size() < kHeaderSize || page.front() != kTableLeaf) return {};
-  const auto number_at = [page](std::size_t at) {
-    return std::size_t{static_cast<unsigned char>(page[at])} << 8 |
-           static_cast<unsigned char>(page[at + 1]);
-  };
-  const std::size_t begin = kHeaderSize + 2 * number_at(kCellCount), end = number_at(kFirstCell);
+  const std::size_t begin = kHeaderSize + 2 * std::size_t{detail::get16(page, kCellCount)};
+  const std::size_t end = detail::get16(page, kFirstCell);
   return begin < end && end <= page.size() ? page.substr(begin, end - begin) : std::string_view();
 }
 
@@ -153,13 +149,12 @@ int open_database(const char* name, sqlite3_file* file, int flags, int* out_flag
 }
 
 int open_buffered(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags, int* out_flags) {
-  static constexpr sqlite3_io_methods kMethods = log_methods();
   sqlite3_vfs* const vfs = default_vfs();
   if ((flags & SQLITE_OPEN_MAIN_DB) != 0) return open_database(name, file, flags, out_flags);
   if ((flags & SQLITE_OPEN_WAL) == 0) return vfs->xOpen(vfs, name, file, flags, out_flags);
   auto* const log = ::new (file) BufferedLog{};
   const int status = vfs->xOpen(vfs, name, log->inner(), flags, out_flags);
-  if (status == SQLITE_OK) log->pMethods = &kMethods;
+  if (status == SQLITE_OK) log->pMethods = &kLogMethods;
   return status;
 }
 

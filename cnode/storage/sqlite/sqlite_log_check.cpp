@@ -36,7 +36,7 @@ std::uint32_t word_at(std::string_view bytes, std::size_t at,
                       std::endian order = std::endian::big) {
   std::uint32_t word = 0;
   std::memcpy(&word, &bytes[at], sizeof word);
-  return order == std::endian::native ? word : __builtin_bswap32(word);
+  return order == std::endian::native ? word : std::byteswap(word);
 }
 
 LogChecksum checksum_at(std::string_view bytes, std::size_t at,

@@ -9,7 +9,6 @@
 #pragma once
 
 #include <functional>
-#include <string>
 
 #include "storage/sqlite/sqlite_query.h"
 

@@ -6,7 +6,6 @@
 #include "storage/embedded/codec.h"
 #include "storage/embedded/rows.h"
 #include "storage/sqlite/journal.h"
-#include "storage/sqlite/journal_index.h"
 
 using namespace supervisorring;
 using namespace supervisorring::store;

@@ -1,7 +1,6 @@
 #include "storage/checkpoints/backup.h"
 
 #include "storage/checkpoints/frozen_copy.h"
-#include "storage/checkpoints/scan_cursor.h"
 #include "storage/checkpoints/whole_version.h"
 #include "storage/interface/record_pieces.h"
 #include "storage/specs/replicated_lists.h"
@@ -14,6 +13,8 @@ namespace {
 constexpr std::size_t kExportedBytes = 1 << 20;
 constexpr std::size_t kMaxExports = 8;
 constexpr Duration kExportIsKept = std::chrono::seconds(60);
+// It is below the timeouts of those who ask.
+constexpr Duration kScanPatience = std::chrono::seconds(3);
 
 }  // namespace
 
@@ -188,7 +189,7 @@ void Backup::repair(ProcessContext& context, const ExportPtr& job, const Answer&
 
 StoreResult Backup::export_specs(Export& job) {
   for (std::size_t bytes = 0;
-       !job.specs.empty() && bytes < kExportedBytes && job.page.size() < kScannedRecords;
+       !job.specs.empty() && bytes < kExportedBytes && job.page.size() < store::kScannedRecords;
        job.specs.pop_back()) {
     const Term& entry = job.specs.back();
     const BackupRecord spec{BackupRecord::Kind::spec,

@@ -6,7 +6,6 @@
 
 #include "cluster/member/deletion_mark.h"
 #include "otp/term/answer.h"
-#include "storage/checkpoints/scan_cursor.h"
 #include "storage/checkpoints/versions.h"
 #include "storage/checkpoints/whole_version.h"
 #include "storage/interface/keys.h"
@@ -20,6 +19,15 @@ bool is_surely_unmarked(const store::Version& version) {
   if (!value || !value->bytes) return version.is_unmarked;
   return spliced::is_head(*value) ? spliced::is_unmarked_head(*value)
                                   : !may_have_deleted_mark(*value->bytes);
+}
+
+// A cursor is `start`, or the next key. Any member can go on from it.
+Term cursor_at(const store::Key& key) { return tuple(binary(key.name), binary(key.part)); }
+
+std::optional<store::Key> key_at(const Term& cursor) {
+  if (cursor.is_atom("start")) return store::Key{};
+  if (!cursor.is_tuple(2) || !cursor[0].is_binary() || !cursor[1].is_binary()) return std::nullopt;
+  return store::Key{std::string(cursor[0].bytes()), std::string(cursor[1].bytes())};
 }
 
 }  // namespace
@@ -87,16 +95,16 @@ Term EmbeddedScan::content_of(const store::Record& record, Contents contents) co
 void EmbeddedScan::list_owners(ProcessContext& context, const Wanted& is_wanted, const Term& cursor,
                                StoreAnswer then) {
   store::Key first = key_at(cursor).value_or(store::Key{});
-  for (std::size_t skipped = 0; skipped < kScannedRecords; ++skipped) {
+  for (std::size_t skipped = 0; skipped < store::kScannedRecords; ++skipped) {
     const auto one = records_.replica().scan(first, 1);
     const auto child = one && !one->empty() ? child_named(one->front()->key.name) : std::nullopt;
     if (!child || is_wanted(child->supervisor)) break;
     first = std::max(first, store::Key{stored_prefix(child->supervisor) + '\xff', {}});
   }
-  auto records = records_.replica().scan(first, kScannedRecords + 1);
+  auto records = records_.replica().scan(first, store::kScannedRecords + 1);
   if (!records) return then(context, StoreResult::permanent(records.error()));
   Term next = atom("done");
-  if (records->size() > kScannedRecords) {
+  if (records->size() > store::kScannedRecords) {
     next = cursor_at(records->back()->key);
     records->pop_back();
   }

@@ -1,12 +1,10 @@
 #include "storage/checkpoints/embedded_store.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "storage/checkpoints/drafts.h"
-#include "storage/checkpoints/scan_cursor.h"
-#include "storage/checkpoints/side_row_writes.h"
 #include "storage/checkpoints/whole_version.h"
-#include "supervisorring/external_format.h"
 
 namespace supervisorring {
 
@@ -26,6 +24,69 @@ StoreResult restore_answer(const store::Key& key, const store::Version* stored) 
   const auto& rows = version.side_rows.all;
   return StoreResult::ok(
       tuple(Term::binary_view(*bytes, bytes), rows ? side_rows_term(*rows) : Term()));
+}
+
+// ---- what a commit does to the side rows of the version that it continues --------------------
+
+// A power cut must take neither a message that has left, nor the receipt of one that was erased.
+// docs/internals/formats.md has the names of their rows.
+bool is_message_or_receipt(const store::SideRow& row) {
+  return row.name.starts_with('m') || row.name.starts_with('i');
+}
+
+// The cache has no values of a record whose versions are large together.
+std::vector<std::string> splice_rows_of(store::Replica& replica, const store::Record& record,
+                                        const store::Version& version) {
+  if (!version.side_rows.exist() || !version.value || version.value->size > spliced::kMaxHeadBytes)
+    return {};
+  if (version.value->bytes) return spliced::row_names_of(*version.value);
+  const store::Record loaded = replica.load(record, store::Loads::eager_rows);
+  const store::Version* const found = loaded.find(version.dot);
+  return found ? spliced::row_names_of(*found->value) : std::vector<std::string>();
+}
+
+// Lets the write begin a new branch with the other side rows of its base, so that no replica needs
+// the names of the lazy ones. Returns false if the base is damaged.
+bool drop_lazy_rows(store::Replica& replica, const store::Record& record, store::Write& write) {
+  const store::Record loaded = replica.load(record, store::Loads::eager_rows);
+  const store::Version* const base = loaded.find(*std::exchange(write.base, std::nullopt));
+  if (!base || base->damaged) return false;
+
+  Commit whole;
+  if (base->side_rows.all) whole.edits.put = *base->side_rows.all;
+  whole.append({.state = {}, .edits = std::move(write.edits)});
+  write.edits = {.put = std::move(whole.edits.put)};
+  return true;
+}
+
+// Returns true if any version has a lazy row, or if its rows cannot be read.
+bool has_lazy_rows(store::Replica& replica, const store::Record& record) {
+  const store::RowRange first{store::kLazyRows, store::kLazyRowsEnd, {}, 1};
+  return std::ranges::any_of(record.versions, [&](const store::Version& version) {
+    const auto rows = replica.side_rows(record.key, version, first);
+    return !rows || !rows->empty();
+  });
+}
+
+// Sets the base, the edits and `needs_sync` of the write. `base` is null if the commit continues no
+// version. After an error, the write must not be made.
+StoreResult plan_side_rows(store::Replica& replica, const store::Record& record,
+                           const store::Version* base, const Commit& commit, store::Write& write) {
+  write.edits = commit.edits;
+  if (base) write.base = base->dot;
+
+  if (const auto predecessor = spliced::predecessor_of(commit.state)) {
+    if (!base || !base->value || base->value->checksum != *predecessor)
+      return StoreError::needs_whole;
+  } else if (base) {
+    std::ranges::move(splice_rows_of(replica, record, *base),
+                      std::back_inserter(write.edits.erase));
+  }
+  if (commit.erases_lazy_rows && base && !drop_lazy_rows(replica, record, write))
+    return StoreResult::permanent(describe_key(record.key) + " is damaged");
+
+  write.needs_sync = std::ranges::any_of(write.edits.put, is_message_or_receipt);
+  return StoreResult::ok();
 }
 
 }  // namespace
@@ -544,14 +605,14 @@ std::unordered_set<Term> EmbeddedStore::ids_of(const Term& supervisor) const {
   const std::string prefix = stored_prefix(supervisor);
   std::unordered_set<Term> ids;
   for (store::Key first{prefix, {}};;) {
-    const auto records = replica().scan(first, kScannedRecords);
+    const auto records = replica().scan(first, store::kScannedRecords);
     if (!records) return ids;
     for (const store::RecordPtr& record : *records) {
       if (!record->key.name.starts_with(prefix)) return ids;
       const auto child = child_named(record->key.name);
       if (child && (record->lost || !record->versions.empty())) ids.insert(child->id);
     }
-    if (records->size() < kScannedRecords) return ids;
+    if (records->size() < store::kScannedRecords) return ids;
     first = records->back()->key;
   }
 }

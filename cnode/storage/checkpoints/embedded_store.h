@@ -26,7 +26,6 @@
 #include "cluster/member/settings.h"
 #include "storage/checkpoints/backup.h"
 #include "storage/checkpoints/epoch_bounds.h"
-#include "storage/checkpoints/founding_gate.h"
 #include "storage/checkpoints/holdings.h"
 #include "storage/checkpoints/importer.h"
 #include "storage/checkpoints/read_queue.h"

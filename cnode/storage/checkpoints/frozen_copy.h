@@ -4,12 +4,35 @@
 // among the next that are read. Of many side rows it keeps only those that change.
 #pragma once
 
+#include <map>
+#include <memory>
 #include <optional>
 #include <vector>
 
-#include "storage/checkpoints/record_queue.h"
+#include "storage/embedded/replica.h"
 
 namespace supervisorring {
+
+// RecordQueue: loaded records that wait to be read, in memory while they are few, and otherwise on
+// the replica's disk. They come out in no particular order.
+class RecordQueue {
+ public:
+  // These throw store::DiskError.
+  void push(store::Replica&, store::Record);
+  store::Record pop();  // REQUIRES: it is not empty.
+
+  bool empty() const { return in_memory_.empty() && spooled_ == 0; }
+
+ private:
+  bool spool(store::Replica&, const store::Record&);
+  store::Record unspool();
+
+  std::vector<store::Record> in_memory_;
+  std::size_t bytes_ = 0;
+  std::unique_ptr<store::Spool> spool_;
+  std::size_t spooled_ = 0;
+  std::map<store::Dot, store::HeldRowsPtr> holds_;  // of the spooled versions
+};
 
 class FrozenCopy {
  public:

@@ -21,7 +21,6 @@
 #include "cluster/views/view.h"
 #include "otp/node/post_box.h"
 #include "storage/checkpoints/corruption_watch.h"
-#include "storage/checkpoints/set_aside.h"
 #include "storage/embedded/memory_disk.h"
 #include "storage/embedded/replica.h"
 #include "storage/interface/upcalls.h"
@@ -35,6 +34,19 @@ struct EmbeddedOptions {
   store::Disk* disk = nullptr;  // not owned. Null: the records are kept in memory
   std::size_t sync_disks = 0;   // A write waits for so many disks, and for a quorum of them.
   store::Limits limits;
+};
+
+// A database file that this member has replaced with an empty one, since it was corrupt.
+struct SetAside {
+  std::string path;  // It is empty if there is no such file.
+  store::LostWrites writes;
+
+  // Returns the beginning of the remedy while no member can give this one the data.
+  std::string note() const {
+    if (path.empty()) return {};
+    return "the newest writes may be only in " + path +
+           " (to go on without them, move it away and restart the node), since ";
+  }
 };
 
 class ReplicaDriver final : public PeerTopic {

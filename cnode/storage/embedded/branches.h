@@ -11,7 +11,7 @@
 // offers a draft to the other members before the write that takes it, so its later writes wait for
 // no transfer.
 //
-// A deletion takes effect at once, and loose_branches.h erases its rows later.
+// A deletion takes effect at once, and LooseBranches erases its rows later.
 //
 // Invariants:
 //   - A branch belongs to at most one version, and a new one never gets the name of an old one.
@@ -21,6 +21,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -28,7 +29,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/embedded/loose_branches.h"
+#include "storage/embedded/side_table.h"
 
 namespace supervisorring::store {
 
@@ -52,6 +53,36 @@ enum class Loads : std::uint8_t {
   few_rows,    // all, or a hold if they exceed Limits::few_row_bytes
   one_page,    // all, or a hold if they exceed a page
   all_rows,
+};
+
+// LooseBranches: erases the side rows that belong to no version, a page at a time.
+//
+// Invariant: such a branch has a marker, which is written in the transaction that makes it loose.
+// So a kill leaves no rows behind.
+class LooseBranches {
+ public:
+  LooseBranches(SideTable& rows, const Limits& limits) : rows_(rows), limits_(limits) {}
+
+  void add(const Branch& branch) { rows_.put(marker_of(branch)); }
+  void remove(const Branch& branch) { rows_.erase(marker_of(branch).id); }
+  // Erases it at once if it fits into this step, and otherwise adds it.
+  void discard(const Branch&);
+  // A branch that was in use no longer is.
+  void look_again() { next_.emplace(); }
+
+  // Call it in each step. Returns true if it has erased a page. It throws DiskError.
+  bool collect(const std::function<bool(const Branch&)>& is_in_use);
+  bool has_work() const { return next_ && rows_.is_written(last_page_); }
+
+ private:
+  // Returns true if no row is left.
+  bool erase_some(const Branch&);
+
+  SideTable& rows_;
+  const Limits limits_;
+  PageBudget budget_{limits_};                       // of this step
+  std::optional<std::string> next_ = std::string();  // the first marker to look at
+  Position last_page_ = Position::none;
 };
 
 class Branches {

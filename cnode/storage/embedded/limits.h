@@ -46,6 +46,9 @@ inline constexpr Duration kAwaitRepair = std::chrono::seconds(3);
 // Replica::tick() is called this often.
 inline constexpr Duration kTick = std::chrono::milliseconds(500);
 
+// A scan reads so many records for one page.
+inline constexpr std::size_t kScannedRecords = 2'000;
+
 // The writers that a transaction has released often write again at once. If the next one began
 // without them, each of their writes would wait for two syncs. So a slow disk pauses briefly.
 constexpr Duration pause_after(Duration transaction) {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <set>
 
-#include "storage/interface/backup_record.h"
-#include "storage/postgres/blank_records.h"
+#include "cluster/member/deletion_mark.h"
+#include "storage/interface/blank_record.h"
 #include "storage/postgres/export_cursor.h"
 #include "storage/postgres/statements.h"
 #include "supervisorring/external_format.h"
@@ -13,6 +13,72 @@ namespace supervisorring {
 
 using postgres::ExportCursor;
 using postgres::Outcome;
+
+namespace {
+
+// ---- replacing blank records (storage/interface/blank_record.h) ------------------------------
+
+// Returns the states of the keys $2 and the part $3 that contain the bytes $4.
+constexpr const char* kFindMarkedStates = R"(
+  select key, state from unnest($2) w (wanted), lateral (
+    select key, state from states where key = wanted and part = $3 offset 0) s
+  where position($4 in state) > 0)";
+
+// It precedes the deletion as a statement of its own, so that this sees the holders' last writes.
+constexpr const char* kLockMarkedChildren = "select from children where key = any($2) for update";
+
+// Deletes the states of the keys $2 and the part $3 that are still $4, and have only side rows from
+// the name $5 up to $6. The import that follows fences their holders.
+constexpr const char* kDeleteBlankStates = R"(
+  delete from states s where s.key = any($2) and s.part = $3
+    and (s.key, s.state) in (select * from unnest($2, $4))
+    and not exists (select from side_rows r where r.key = s.key and r.part = s.part
+                    and (r.name < $5 or r.name >= $6) offset 0))";
+
+sql::Parameter whole_state_part() { return sql::bytea(external_form(Term())); }
+
+sql::Transaction deletion_of_blank(const sql::Rows& marked) {
+  std::vector<std::string_view> keys, states;
+  for (const sql::Row& row : marked) {
+    if (!is_blank_record(row.bytes(1))) continue;
+    keys.push_back(row.bytes(0));
+    states.push_back(row.bytes(1));
+  }
+  if (keys.empty()) return {};
+
+  return {{kLockMarkedChildren, {sql::bytea_array(keys)}},
+          {kDeleteBlankStates,
+           {sql::bytea_array(keys), whole_state_part(), sql::bytea_array(states),
+            sql::bytea(kReplyRows), sql::bytea(kReplyRowsEnd)}}};
+}
+
+// Returns a request that first looks for blank records under the keys of these records. The
+// import's transaction then deletes those that are still the same and have only replies.
+// REQUIRES: the import's first statement sets its lock timeout, and it has a `conclude`.
+postgres::Request replacing_blank_records(postgres::Request request,
+                                          std::span<const BackupRecord> records) {
+  std::vector<std::string> keys;
+  for (const BackupRecord& record : records)
+    if (may_replace_blank(record))
+      keys.push_back(postgres::row_key(key_term(record.child, Term())).digest);
+  if (keys.empty()) return request;
+
+  request.conclude = [conclude = std::move(request.conclude), count = request.statements.size()](
+                         ProcessContext& context, const Outcome& outcome) {
+    return conclude(context, {outcome.results.last(count), outcome.attempt});
+  };
+  request.sequel = [statements = std::move(request.statements)](const Outcome& found) mutable {
+    const sql::Transaction deletion = deletion_of_blank(found.results.front());
+    statements.insert(statements.begin() + 1, deletion.begin(), deletion.end());
+    return std::move(statements);
+  };
+  request.statements = {{kFindMarkedStates,
+                         {sql::bytea_array({keys.begin(), keys.end()}), whole_state_part(),
+                          sql::bytea(kDeletedMark)}}};
+  return request;
+}
+
+}  // namespace
 
 void DatabaseBackup::submit(ProcessContext& context, postgres::Session& session,
                             postgres::Request request, Answer then) {
@@ -109,8 +175,7 @@ void DatabaseBackup::import(ProcessContext& context, std::span<const BackupRecor
         skipped.push_back(Term::unsigned_integer(at));
     return StoreResult::ok(Term::list(std::move(skipped)));
   };
-  if (overwrite == Overwrite::no)
-    request = postgres::replacing_blank_records(std::move(request), records);
+  if (overwrite == Overwrite::no) request = replacing_blank_records(std::move(request), records);
 
   // On the member's own connection, a long transaction would delay its saves and cost its lease.
   const bool is_long = std::ranges::any_of(records, is_large);
@@ -131,21 +196,21 @@ void DatabaseBackup::import_new_states(ProcessContext& context,
   postgres::Request request{postgres::import_new_states(states)};
   request.statements.insert(request.statements.begin(), {postgres::kOutwaitWriters});
   request.conclude = [this, digests](ProcessContext& in, const Outcome& outcome) {
-    const auto [written, fenced] = postgres::import_new_states_result(outcome.results);
-    std::vector<postgres::RowKey> keys;
-    for (const std::string& digest : fenced) keys.push_back({digest});
-    refresh_(in, keys);
-    if (written == digests.size()) return StoreResult::ok(Term());
+    const sql::Rows& written = outcome.results.back();
+    std::vector<postgres::RowKey> fenced;
+    for (const sql::Row& row : written)
+      if (row.boolean(1)) fenced.push_back({Bytes(row.bytes(0))});
+    refresh_(in, fenced);
+    if (written.size() == digests.size()) return StoreResult::ok(Term());
 
     std::set<std::string_view> imported;
-    for (const sql::Row& row : outcome.results.back()) imported.insert(row.bytes(0));
+    for (const sql::Row& row : written) imported.insert(row.bytes(0));
     std::vector<Term> skipped;
     for (std::size_t at = 0; at < digests.size(); ++at)
       if (!imported.contains(digests[at])) skipped.push_back(Term::unsigned_integer(at));
     return StoreResult::ok(Term::list(std::move(skipped)));
   };
-  submit(context, session_, postgres::replacing_blank_records(std::move(request), records),
-         std::move(then));
+  submit(context, session_, replacing_blank_records(std::move(request), records), std::move(then));
 }
 
 void DatabaseBackup::begin_import(ProcessContext& context, ImportId id, const BackupRecord& state,
@@ -163,7 +228,7 @@ void DatabaseBackup::begin_import(ProcessContext& context, ImportId id, const Ba
     return open_import_ ? StoreResult::ok() : StoreResult(atom("skipped"));
   };
   if (overwrite == Overwrite::no)
-    request = postgres::replacing_blank_records(std::move(request), {&state, 1});
+    request = replacing_blank_records(std::move(request), {&state, 1});
   submit(context, backup_, std::move(request), std::move(then));
 }
 

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "storage/interface/backups.h"
+#include "storage/interface/store.h"
 #include "storage/postgres/keys.h"
 #include "storage/postgres/session.h"
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "storage/postgres/records.h"
-#include "storage/postgres/request.h"
+#include "storage/postgres/request_queue.h"
 #include "supervisorring/result.h"
 
 namespace supervisorring::postgres {

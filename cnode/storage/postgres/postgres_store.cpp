@@ -1,5 +1,6 @@
 #include "storage/postgres/postgres_store.h"
 
+#include <algorithm>
 #include <unordered_set>
 
 #include "storage/interface/backup_record.h"
@@ -21,16 +22,9 @@ constexpr Duration kHopIsPresented = std::chrono::seconds(1);
 constexpr Duration kTablesAreTakenOver = std::chrono::seconds(10);
 // An instance that restores later than this after its claim asks the database again.
 constexpr Duration kReadAheadIsKept = std::chrono::seconds(5);
-
-}  // namespace
-
-std::string damage_in_database(const Term& name, const Term& part) {
-  return describe_key({stored_name({name[0], name[1]}), stored_part(part)}) +
-         " is damaged in PostgreSQL. Use ringnode restore --overwrite FILE SUPERVISOR ID, or "
-         "delete the child";
-}
-
-namespace {
+// So many are read again within two minutes of a repair.
+constexpr std::size_t kMaxDamagedRows = 100;
+constexpr Duration kDamagedRowPause = std::chrono::seconds(1);
 
 StoreResult report_damaged_row(ProcessContext& context, const Term& name, const Term& part) {
   const std::string text = damage_in_database(name, part);
@@ -43,6 +37,12 @@ postgres::Asker asker_for(Role role) {
 }
 
 }  // namespace
+
+std::string damage_in_database(const Term& name, const Term& part) {
+  return describe_key({stored_name({name[0], name[1]}), stored_part(part)}) +
+         " is damaged in PostgreSQL. Use ringnode restore --overwrite FILE SUPERVISOR ID, or "
+         "delete the child";
+}
 
 PostgresStore::Holding* PostgresStore::find(const Term& name, Serial serial) {
   const auto found = holdings_.find(name);
@@ -731,6 +731,29 @@ void PostgresStore::erase(const Term& name) {
   to_review_.erase(name);
   settings_.host->unkeep(kept_key("epoch", name));
   settings_.host->unkeep(kept_key("hop", name));
+}
+
+// ---- DamagedRows -----------------------------------------------------------------------------
+
+void DamagedRows::add(const Term& name, const Term& part) {
+  const Term row = tuple(name, part);
+  if (rows_.size() < kMaxDamagedRows && !std::ranges::contains(rows_, row)) rows_.push_back(row);
+}
+
+void DamagedRows::tick(ProcessContext& context, postgres::Session& session) {
+  if (rows_.empty() || session.outage() || context.time().now < read_again_at_) return;
+  read_again_at_ = context.time().now + kDamagedRowPause;
+  const Term row = rows_.front();
+  rows_.pop_front();
+  rows_.push_back(row);
+  const store::Key key = postgres::record_key(row[0], row[1]);
+  const auto conclude = [this, row, key](ProcessContext&, const postgres::Outcome& outcome) {
+    if (outcome.results[0].empty() ||
+        postgres::read_result(key, outcome.results).status != postgres::Status::damaged)
+      std::erase(rows_, row);
+    return StoreResult::ok();
+  };
+  session.submit(context, {postgres::read(key, postgres::Asker::candidate), conclude});
 }
 
 }  // namespace supervisorring

@@ -20,6 +20,7 @@
 // transaction holds back the vacuum.
 #pragma once
 
+#include <deque>
 #include <unordered_map>
 
 #include "cluster/member/current_view.h"
@@ -27,7 +28,6 @@
 #include "cluster/views/view.h"
 #include "storage/interface/store.h"
 #include "storage/interface/upcalls.h"
-#include "storage/postgres/damaged_rows.h"
 #include "storage/postgres/database_backup.h"
 #include "storage/postgres/database_lists.h"
 #include "storage/postgres/records.h"
@@ -36,6 +36,22 @@ namespace supervisorring {
 
 // Says that this part of {Supervisor, Id} is damaged, and what to do. The part 0 is the epoch.
 std::string damage_in_database(const Term& name, const Term& part);
+
+// DamagedRows: the states in PostgreSQL that this member has found damaged, for its status.
+//
+// Another member or an operator's SQL can repair or delete a row, so they are read again in turn.
+class DamagedRows {
+ public:
+  // `name` is {Supervisor, Id}.
+  void add(const Term& name, const Term& part);
+  std::size_t count() const { return rows_.size(); }
+  // Reads the next row again.
+  void tick(ProcessContext&, postgres::Session&);
+
+ private:
+  std::deque<Term> rows_;  // {Name, Part}
+  Instant read_again_at_{};
+};
 
 class PostgresStore final : public Store {
  public:

@@ -307,13 +307,6 @@ sql::Transaction import_new_states(std::span<const NewState> states) {
        {sql::bytea_array(keys), sql::bytea_array(parts), sql::bytea_array(bytes), array_of(sums)}}};
 }
 
-ImportedStates import_new_states_result(Replies replies) {
-  ImportedStates imported{replies.back().size()};
-  for (const sql::Row& row : replies.back())
-    if (row.boolean(1)) imported.fenced.emplace_back(row.bytes(0));
-  return imported;
-}
-
 sql::Transaction erase_state(const store::Key& key, std::string label) {
   return {prepare_import(key.name, std::move(label), Overwrite::yes),
           {kEraseState, {sql::bytea(key.name), sql::bytea(key.part)}}};

@@ -147,11 +147,7 @@ struct NewState {
   std::string label;
   store::Value value;
 };
+// The last statement returns each key that it has written, and whether its child has had a holder.
 sql::Transaction import_new_states(std::span<const NewState>);
-struct ImportedStates {
-  std::size_t written = 0;
-  std::vector<std::string> fenced = {};  // the keys of those children that have had a holder
-};
-ImportedStates import_new_states_result(Replies);
 
 }  // namespace supervisorring::postgres

@@ -1,6 +1,7 @@
 #include "storage/sqlite/journal.h"
 
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "storage/embedded/codec.h"
@@ -103,6 +104,30 @@ void Journal::write_slot(std::size_t slot, const std::string& bytes, Continues c
   sqlite::Query(file_, "UPDATE journal SET sealed = ? WHERE slot = ?", sealed, slot).next();
   if (sqlite3_changes(file_.get()) == 0)
     sqlite::Query(file_, "INSERT INTO journal VALUES (?, ?)", slot, sealed).next();
+}
+
+void JournalIndex::add(store::Transaction transaction) {
+  const auto held = lock();
+  auto& [header, rows, by_position, side_rows, due] = content_;
+  header = std::move(transaction.header);
+  for (store::Row& row : transaction.rows) {
+    store::Row& latest = rows[row.key];
+    by_position.erase(latest.position);
+    latest = std::move(row);
+    by_position.emplace_hint(by_position.end(), latest.position, &latest);
+  }
+  for (store::StoredSideRow& row : transaction.side_rows) {
+    store::StoredSideRow& latest = side_rows[row.id];
+    if (latest.due != store::DueTime::never) due.extract({latest.due, row.id.key, row.id.name});
+    if (row.due != store::DueTime::never) due.insert({row.due, row.id.key, row.id.name});
+    latest = std::move(row);
+  }
+}
+
+void JournalIndex::clear() {
+  Content old;  // It is freed without the mutex.
+  const auto held = lock();
+  std::swap(old, content_);
 }
 
 }  // namespace supervisorring

@@ -10,12 +10,16 @@
 // (sqlite_purge.h).
 #include "storage/sqlite/state_file.h"
 
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdlib>
 #include <filesystem>
 #include <string_view>
+#include <system_error>
 
 #include "storage/checkpoints/map_entries.h"
 #include "storage/embedded/table.h"
-#include "storage/sqlite/spool_file.h"
 #include "storage/sqlite/sqlite_create.h"
 #include "storage/sqlite/sqlite_purge.h"
 #include "storage/sqlite/state_writer.h"
@@ -95,6 +99,21 @@ void check_index(sqlite::Connection& file, const std::function<void()>& busy) {
   if (!same.number<bool>(0)) file.fail_as_corrupt("its index does not match its records");
 }
 
+bool are_pages_sound(sqlite::Connection& file) {
+  sqlite::Query check(file, "PRAGMA integrity_check(1)");
+  return check.next() && check.bytes(0) == "ok";
+}
+
+// A damaged head or body concerns only its record, which is repaired from another member.
+bool are_keys_sound(sqlite::Connection& file) {
+  sqlite::Query rows(file, "SELECT position, name, part, checksum FROM records");
+  while (rows.next())
+    if (rows.number<std::uint64_t>(3) !=
+        checksum_of_place({rows.bytes(1), rows.bytes(2)}, rows.number<store::Position>(0)))
+      return false;
+  return true;
+}
+
 // These visit an entry of the journal's index, unless it is erased. They return false to stop.
 bool visit_entry(const store::Row& row, const store::Disk::Visit<store::Row>& visit) {
   return row.head.empty() || visit({row.key, row.position, row.head,
@@ -162,6 +181,54 @@ void migrate_row(sqlite::Connection& file, store::Table& table, const Result<Ter
   const store::Record absent{record->key};
   table.put(absent, *std::move(record));
 }
+
+// A store::Spool in a file without a name, which therefore outlives no crash.
+//
+// A backup keeps the old versions of changing states here, in the data directory, once they exceed
+// 32 MiB. The file grows to at most the size of the store.
+class SpoolFile final : public store::Spool {
+ public:
+  // Throws store::DiskError. Network file systems lack O_TMPFILE.
+  explicit SpoolFile(std::string directory) : directory_(std::move(directory)) {
+    std::string path = directory_ + "/spool.XXXXXX";
+    file_ = FileDescriptor(::mkostemp(path.data(), O_CLOEXEC));
+    check(file_ && ::unlink(path.c_str()) == 0);
+  }
+
+  void push(std::string_view bytes) override {
+    const off_t size = std::ssize(bytes);
+    errno = ENOSPC;  // A short write sets none.
+    check(::pwrite(file_.get(), &size, kPrefix, end_) == kPrefix &&
+          ::pwrite(file_.get(), bytes.data(), bytes.size(), end_ + kPrefix) == size);
+    end_ += kPrefix + size;
+  }
+
+  std::string pop() override {
+    off_t size = 0;
+    errno = EIO;
+    check(::pread(file_.get(), &size, kPrefix, begin_) == kPrefix && size >= 0 &&
+          size < end_ - begin_);
+    std::string bytes(static_cast<std::size_t>(size), '\0');
+    check(::pread(file_.get(), bytes.data(), bytes.size(), begin_ + kPrefix) == size);
+    begin_ += kPrefix + size;
+    if (begin_ == end_) begin_ = end_ = 0;
+    return bytes;
+  }
+
+ private:
+  // Each entry begins with its size.
+  static constexpr off_t kPrefix = sizeof(off_t);
+
+  void check(bool has_worked) const {
+    if (has_worked) return;
+    const std::string why = std::generic_category().message(errno);
+    throw store::DiskError{"a temporary file in " + directory_ + " cannot be used: " + why};
+  }
+
+  const std::string directory_;
+  FileDescriptor file_;
+  off_t begin_ = 0, end_ = 0;
+};
 
 }  // namespace
 
@@ -404,6 +471,37 @@ void StateFile::migrate(const std::function<void()>& busy) {
     table.written(table.header().history.last());
     if (busy) busy();
   }
+}
+
+// ---- StateCheck ------------------------------------------------------------------------------
+
+store::Soundness StateCheck::poll() {
+  using Clock = std::chrono::steady_clock;
+  if (result_.valid()) {
+    const bool is_over = result_.wait_for(Clock::duration::zero()) == std::future_status::ready;
+    return is_over ? result_.get() : store::Soundness::unknown;
+  }
+  if (Clock::now() < next_at_) return store::Soundness::unknown;
+  result_ = std::async(std::launch::async, [this] {
+    const Clock::time_point began = Clock::now();
+    const store::Soundness result = run();
+    // The log cannot be cut while a check reads, so checks take at most half of the time.
+    next_at_ = Clock::now() + (Clock::now() - began);
+    return result;
+  });
+  return store::Soundness::unknown;
+}
+
+store::Soundness StateCheck::run() {
+  using enum store::Soundness;
+  constexpr int kStepsPerLook = 1'000;
+  try {
+    sqlite::Connection file(path_, SQLITE_OPEN_READONLY, path_);
+    const sqlite::Progress progress(file, kStepsPerLook, [&] {
+      if (is_cancelled_) sqlite3_interrupt(file.get());
+    });
+    return are_pages_sound(file) && are_keys_sound(file) ? sound : corrupt;
+  } catch (const store::DiskError& error) { return error.is_corrupt ? corrupt : unknown; }
 }
 
 }  // namespace supervisorring

@@ -18,19 +18,41 @@
 // seconds, and its children fail over meanwhile.
 #pragma once
 
+#include <atomic>
+#include <chrono>
 #include <functional>
+#include <future>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "storage/embedded/rows.h"
-#include "storage/sqlite/journal_index.h"
+#include "storage/sqlite/journal.h"
 #include "storage/sqlite/sqlite_query.h"
-#include "storage/sqlite/state_check.h"
 
 namespace supervisorring {
 
 class StateWriter;
+
+// StateCheck: reads all of `states.db` while it is in use, on a thread and connection of its own.
+class StateCheck {
+ public:
+  explicit StateCheck(std::string path) : path_(std::move(path)) {}
+  StateCheck(const StateCheck&) = delete;
+  StateCheck& operator=(const StateCheck&) = delete;
+  ~StateCheck() { is_cancelled_ = true; }
+
+  // It behaves as store::Disk::verify() does.
+  store::Soundness poll();
+
+ private:
+  store::Soundness run();
+
+  const std::string path_;
+  std::atomic<bool> is_cancelled_ = false;
+  std::chrono::steady_clock::time_point next_at_;  // Only the thread uses it while that runs.
+  std::future<store::Soundness> result_;           // It is destroyed first, and joins the thread.
+};
 
 class StateFile final : public store::Disk {
  public:

@@ -21,7 +21,6 @@
 #include <optional>
 
 #include "storage/sqlite/journal.h"
-#include "storage/sqlite/journal_index.h"
 #include "storage/sqlite/writer_thread.h"
 
 namespace supervisorring {

@@ -136,7 +136,7 @@ remove_as_client(Sup, Id) ->
 may_be_legacy_node({no_member, Tried}) -> lists:keymember(undef, 2, Tried);
 may_be_legacy_node(Reason) -> Reason =:= noproc.
 
-%% Takes the steps in the calling process. cnode/api/calls/removal.h is the same on a C node.
+%% Takes the steps in the calling process. cnode/api/rpc/child_changes.h is the same in C++.
 -spec carry_out_removal(supervisorring:sup(), supervisorring:id()) -> ok | {error, term()}.
 carry_out_removal(Sup, Id) -> repeat(fun() -> remove(Sup, Id) end, ?ATTEMPTS).
 

@@ -4,8 +4,6 @@
 // drain([{rate, MovesASecond}]) answers at once: ok, or {error, Why} as Draining::drain() says.
 #pragma once
 
-#include <memory>
-
 #include "otp/node/node.h"
 #include "placement/owners/draining.h"
 

@@ -6,6 +6,7 @@
 #include <unordered_set>
 
 #include "api/admin/encoded_request.h"
+#include "api/rpc/answers.h"
 #include "api/rpc/lookups.h"
 #include "cluster/member/node_names.h"
 #include "placement/manager/ring_plan.h"
@@ -17,8 +18,6 @@ namespace supervisorring {
 namespace {
 
 constexpr Duration kLoadTimeout = std::chrono::seconds(2);
-
-Term error_text(const std::string& text) { return tuple(atom("error"), Term::binary(text)); }
 
 Term hex(const Digest& digest) {
   std::string text;
@@ -187,14 +186,14 @@ Term excluded_then(const ExplainParts& parts, const SupervisorState& sup,
 
 // A plan under way. The supervisors are asked for their children one after the other. These are
 // looked at in pieces, between which the node does its other work.
-class Planner final : public Process {
+class Planner final : public RequestProcess {
  public:
   Planner(const ExplainParts& parts, std::shared_ptr<const Ring> after, RpcDone done)
-      : parts_(parts),
+      : RequestProcess(std::move(done)),
+        parts_(parts),
         up_(parts_.ring.ring()),
         up_then_(std::move(after)),
-        format_(parts_.ring.format()),
-        done_(std::move(done)) {
+        format_(parts_.ring.format()) {
     for (const auto& [name, sup] : parts_.supervisors) names_.push_back(sup->name);
   }
 
@@ -224,20 +223,17 @@ class Planner final : public Process {
   const ExplainParts parts_;
   const std::shared_ptr<const Ring> up_, up_then_;
   const HashFormat format_;
-  const RpcDone done_;
   std::vector<Term> names_;  // of supervisors that are not planned yet
   std::optional<Children> children_;
   std::vector<Term> plans_;
 };
 
 void Planner::next_supervisor(ProcessContext& context) {
-  if (names_.empty()) {
-    done_(Term::map({{atom("node"), context.node_name()},
-                     {atom("up"), Term::list(sorted_members(*up_))},
-                     {atom("up_then"), Term::list(sorted_members(*up_then_))},
-                     {atom("supervisors"), Term::list(std::move(plans_))}}));
-    return context.exit(atom("normal"));
-  }
+  if (names_.empty())
+    return finish(context, Term::map({{atom("node"), context.node_name()},
+                                      {atom("up"), Term::list(sorted_members(*up_))},
+                                      {atom("up_then"), Term::list(sorted_members(*up_then_))},
+                                      {atom("supervisors"), Term::list(std::move(plans_))}}));
   const Term name = names_.front();
   names_.erase(names_.begin());
   ask_everybody(context, parts_.ring.up(), name, atom("which_children"),

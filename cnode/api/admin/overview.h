@@ -15,7 +15,6 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 
 #include "otp/node/node.h"
 #include "placement/owners/supervisors.h"

@@ -7,6 +7,7 @@
 #include "api/admin/explain.h"
 #include "api/admin/id_readings.h"
 #include "api/data/stored_state.h"
+#include "api/rpc/answers.h"
 #include "otp/term/answer.h"
 #include "otp/term/typed_id.h"
 #include "worker/server/message_rows.h"
@@ -46,15 +47,14 @@ struct IdSources {
 };
 
 // One request of find_id/2. Each step runs only if those before it have found nothing.
-class IdSearch final : public Process {
+class IdSearch final : public RequestProcess {
  public:
-  using Done = std::function<void(const Term&)>;
-  IdSearch(const IdSources& sources, Term supervisor, std::string text, Done done)
-      : sources_(sources),
+  IdSearch(const IdSources& sources, Term supervisor, std::string text, RpcDone done)
+      : RequestProcess(std::move(done)),
+        sources_(sources),
         supervisor_(std::move(supervisor)),
         text_(std::move(text)),
-        readings_(id_readings(text_)),
-        done_(std::move(done)) {}
+        readings_(id_readings(text_)) {}
 
   void started(ProcessContext& context) override {
     const SupervisorState* const sup = sources_.supervisors.find(supervisor_);
@@ -66,7 +66,6 @@ class IdSearch final : public Process {
     if (found_.empty()) find_states(context);
     else conclude(context);
   }
-  void handle_message(ProcessContext&, const Term&) override {}
 
  private:
   // The status prints a long id without its end.
@@ -177,23 +176,18 @@ class IdSearch final : public Process {
     if (found_.size() == 1)
       return finish(context, tuple(atom(is_unowned_ ? "unowned" : "ok"), found_[0]));
     std::ranges::sort(found_, precedes);
-    finish(context, error_answer(binary("Id " + text_ + " is ambiguous: write " +
-                                        distinct_spellings(found_))));
+    finish(context,
+           error_text("Id " + text_ + " is ambiguous: write " + distinct_spellings(found_)));
   }
 
   void guess(ProcessContext& context, const char* tag) {
     finish(context, tuple(atom(tag), deleted_.value_or(readings_.front())));
-  }
-  void finish(ProcessContext& context, const Term& answer) {
-    done_(answer);
-    context.exit(atom("normal"));
   }
 
   const IdSources sources_;
   const Term supervisor_;
   const std::string text_;
   std::vector<Term> readings_;
-  const Done done_;
   std::vector<Term> found_;
   std::optional<Term> deleted_;  // a reading that has only a record without a state
   std::size_t open_ = 0;
@@ -205,10 +199,10 @@ class IdSearch final : public Process {
 Term id_or_error(const Term& answer, const std::string& text) {
   if (answer[0].is_atom("error")) return answer;
   if (answer[0].is_atom("unavailable"))
-    return error_answer(binary("the store does not answer, so it cannot tell which id is meant"));
+    return error_text("the store does not answer, so it cannot tell which id is meant");
   const Result<Term> literal = read_id(text);
   const bool is_found = answer[0].is_atom("ok") || answer[0].is_atom("unowned");
-  return is_found || literal ? ok_answer(answer[1]) : error_answer(binary(literal.error()));
+  return is_found || literal ? ok_answer(answer[1]) : error_text(literal.error());
 }
 
 void define_resolve_id(Node& node, const ChildFaults& faults, const UnownedData& unowned,
@@ -216,10 +210,10 @@ void define_resolve_id(Node& node, const ChildFaults& faults, const UnownedData&
   const IdSources sources{proxy.supervisors, proxy.stores, faults, unowned, resolver};
   const auto search = [sources](ProcessContext& context, const std::vector<Term>& arguments,
                                 const RpcDone& done) {
-    if (!arguments[1].is_binary()) return done(RpcError{atom("error"), atom("badarg")});
+    if (!arguments[1].is_binary()) return done(bad_argument());
     const std::string text(arguments[1].bytes());
     if (!context.spawn(std::make_unique<IdSearch>(sources, arguments[0], text, done), {}))
-      done(error_answer(binary("the node has too many processes")));
+      done(error_text("the node has too many processes"));
   };
   node.define_function("supervisorring", "find_id", 2, proxy.or_else("find_id", search));
 }

@@ -1,13 +1,13 @@
 #include "api/calls/call.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include "api/calls/relayed_call.h"
 #include "api/calls/remote_requests.h"
 #include "api/calls/retried_call.h"
 #include "api/calls/server_call.h"
+#include "api/rpc/answers.h"
 #include "cluster/crdt/mutation.h"
 #include "otp/term/answer.h"
 #include "placement/watches/availability.h"
@@ -197,7 +197,7 @@ void begin_call(ProcessContext& context, CallParts parts, std::vector<Term> argu
   else
     call = std::make_unique<ChildCall>(parts.supervisors, parts.resolver, std::move(arguments),
                                        settings.timeout, done);
-  if (!context.spawn(std::move(call), {})) done(RpcError{atom("error"), atom("system_limit")});
+  spawn_request(context, std::move(call), done);
 }
 
 // In an outage, the exit has [{timeout, Ms}, {unavailable, Text}] for the timeout, as on a BEAM.
@@ -232,27 +232,26 @@ void at_host(ProcessContext& context, const Node& node, CallParts parts,
                                                     "restart_child", "delete_child"};
   const Term &supervisor = arguments[0], &function = arguments[1], &what = arguments[2];
   if (!function.is_atom() || std::ranges::count(kFunctions, function.atom_name()) == 0)
-    return done(RpcError{atom("error"), atom("badarg")});
+    return done(bad_argument());
   if (!supervisor.is_atom() || parts.supervisors.find(supervisor))
     return (*node.function(atom("supervisorring"), function, 2))(context, {supervisor, what}, done);
-  if (!context.spawn(make_remote_apply(
-                         {parts.remote, supervisor, what, function, {kAtHostTimeout}, false, done}),
-                     {}))
-    done(RpcError{atom("error"), atom("system_limit")});
+  spawn_request(
+      context,
+      make_remote_apply({parts.remote, supervisor, what, function, {kAtHostTimeout}, false, done}),
+      done);
 }
 
 void begin_cast(ProcessContext& context, CallParts parts, const std::vector<Term>& arguments,
                 const RpcDone& done) {
   const auto settings = CallSettings::read(arguments[3]);
-  if (!settings || !arguments[0].is_atom()) return done(RpcError{atom("error"), atom("badarg")});
+  if (!settings || !arguments[0].is_atom()) return done(bad_argument());
 
   RemoteRequest cast{parts.remote, arguments[0], arguments[1], arguments[2],
                      *settings,    false,        done};
   const SupervisorState* const sup = parts.supervisors.find(arguments[0]);
   if (sup != nullptr && !CallAfterDefinition::is_needed(sup))
     cast.own_host = {context.node_name(), static_cast<bool>(sup->flags.on_demand)};
-  if (!context.spawn(make_remote_cast(std::move(cast)), {}))
-    done(RpcError{atom("error"), atom("system_limit")});
+  spawn_request(context, make_remote_cast(std::move(cast)), done);
 }
 
 // Returns false if the child's gate has taken none, as that of release 0.9 never does.
@@ -296,7 +295,7 @@ void define_call(Node& node, const Supervisors& supervisors, OwnerResolver& reso
   const auto call = [&supervisors, &resolver, &availability, remote](
                         ProcessContext& context, std::vector<Term> arguments, const RpcDone& done) {
     const auto settings = CallSettings::read(arguments[3]);
-    if (!settings) return done(RpcError{atom("error"), atom("badarg")});
+    if (!settings) return done(bad_argument());
     if (const auto warning = settings->take_warning()) context.log(LogLevel::warning, *warning);
     begin_call(context, {supervisors, resolver, *remote}, std::move(arguments), *settings,
                naming_outage(availability, context.time().now, done));

@@ -1,6 +1,5 @@
 #include "api/calls/call_outcomes.h"
 
-#include <utility>
 #include <vector>
 
 #include "supervisorring/external_format.h"

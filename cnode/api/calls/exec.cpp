@@ -1,4 +1,5 @@
 #include "api/calls/exec.h"
+#include "api/rpc/answers.h"
 #include "cluster/member/requests.h"
 
 namespace supervisorring {
@@ -8,16 +9,16 @@ namespace {
 const Term kTried = atom("$tried");
 
 // Asks from a process of its own, since the answer is a plain message.
-class ExecProcess final : public Process {
+class ExecProcess final : public RequestProcess {
  public:
   ExecProcess(Term manager, Term id, Term fun, std::optional<Duration> timeout,
               std::int64_t retries, RpcDone done)
-      : manager_(std::move(manager)),
+      : RequestProcess(std::move(done)),
+        manager_(std::move(manager)),
         id_(std::move(id)),
         fun_(std::move(fun)),
         timeout_(timeout),
-        left_(retries),
-        done_(std::move(done)) {}
+        left_(retries) {}
 
   void started(ProcessContext& context) override { attempt(context); }
 
@@ -37,16 +38,10 @@ class ExecProcess final : public Process {
     if (timeout_) context.send_after(*timeout_, context.self(), tuple(kTried, ref_));
   }
 
-  void finish(ProcessContext& context, std::variant<Term, RpcError> result) {
-    done_(std::move(result));
-    context.exit(atom("normal"));
-  }
-
   const Term manager_, id_, fun_;
   const std::optional<Duration> timeout_;
   std::int64_t left_;
   Term ref_;
-  const RpcDone done_;
 };
 
 void exec(ProcessContext& context, const Supervisors& supervisors,
@@ -61,11 +56,11 @@ void exec(ProcessContext& context, const Supervisors& supervisors,
   const std::optional<std::int64_t> retries =
       arguments.size() > 4 ? arguments[4].as_int64() : std::optional(kExecRetries);
   const bool is_time = timeout.is_atom("infinity") || (ms && *ms >= 0 && *ms <= kMaxExecTimeoutMs);
-  if (!is_time || !retries || *retries < 0) return done(RpcError{atom("error"), atom("badarg")});
+  if (!is_time || !retries || *retries < 0) return done(bad_argument());
   const auto wait = ms ? std::optional<Duration>(std::chrono::milliseconds(*ms)) : std::nullopt;
   auto process = std::make_unique<ExecProcess>(name_of_child_manager(sup), arguments[1],
                                                arguments[2], wait, *retries, done);
-  if (!context.spawn(std::move(process), {})) done(RpcError{atom("error"), atom("system_limit")});
+  spawn_request(context, std::move(process), done);
 }
 
 }  // namespace

@@ -6,8 +6,6 @@
 // `infinity`. After the last one the caller gets the exit ring_unable_to_exec_fun.
 #pragma once
 
-#include <memory>
-
 #include "otp/node/node.h"
 #include "placement/owners/supervisors.h"
 

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/calls/remote_supervisors.h"
 #include "placement/watches/availability.h"
 
 namespace supervisorring {
@@ -38,26 +39,6 @@ void define_owners(Node& node, const Supervisors& supervisors, OwnerResolver& re
   node.define_function("supervisorring", "owners", 1, owners);
 }
 
-// It is a process of its own, since it outlives the request that began it.
-class OwnerGuesses::Renewal final : public Process {
- public:
-  Renewal(Copy& copy, Term host, Term supervisor)
-      : copy_(copy), host_(std::move(host)), supervisor_(std::move(supervisor)) {}
-
-  void started(ProcessContext& context) override {
-    context.erpc(host_, atom("supervisorring"), atom("owners"), {supervisor_}, kCopyOfRingLasts,
-                 [this](ProcessContext& own, const CallResult& answer) {
-                   copy_.take(answer.ok ? answer.value : Term());
-                   own.exit(atom("normal"));
-                 });
-  }
-  void handle_message(ProcessContext&, const Term&) override {}
-
- private:
-  Copy& copy_;
-  const Term host_, supervisor_;
-};
-
 void OwnerGuesses::Copy::take(const Term& of_host) {
   if (std::exchange(answer, of_host) == of_host) return;
   ring.reset();
@@ -77,7 +58,9 @@ std::optional<Term> OwnerGuesses::guess(ProcessContext& context, const Term& hos
   Copy& copy = copies_[supervisor];
   if (const Instant now = context.time().now; now >= copy.renew_at) {
     copy.renew_at = now + kCopyOfRingLasts;
-    context.spawn(std::make_unique<Renewal>(copy, host, supervisor), {});
+    ask_in_background(
+        context, host, "owners", supervisor, kCopyOfRingLasts,
+        [&copy](const CallResult& answer) { copy.take(answer.ok ? answer.value : Term()); });
   }
   if (!copy.ring) return std::nullopt;
 

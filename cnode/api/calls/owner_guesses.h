@@ -31,7 +31,6 @@ class OwnerGuesses {
                             const Term& id);
 
  private:
-  class Renewal;
   struct Copy {
     Term answer;
     std::shared_ptr<const Ring> ring;  // It is null if the host has given none.

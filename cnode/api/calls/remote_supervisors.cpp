@@ -13,7 +13,46 @@ constexpr Duration kReplyProvesLife = std::chrono::seconds(1);
 // It includes the setup of a connection.
 constexpr Duration kDefinitionTimeout = std::chrono::seconds(10);
 
+struct BackgroundWork final : Process {
+  explicit BackgroundWork(ProcessWork work) : begin(std::move(work)) {}
+  void started(ProcessContext& context) override { begin(context); }
+  void handle_message(ProcessContext&, const Term&) override {}
+
+  const ProcessWork begin;
+};
+
 }  // namespace
+
+void ask_in_background(ProcessContext& context, const Term& node, const char* function,
+                       const Term& argument, Duration timeout,
+                       std::function<void(const CallResult&)> then) {
+  const auto answered = [then = std::move(then)](ProcessContext& own, const CallResult& answer) {
+    then(answer);
+    own.exit(atom("normal"));
+  };
+  const auto ask = [=](ProcessContext& own) {
+    own.erpc(node, atom("supervisorring"), atom(function), {argument}, timeout, answered);
+  };
+  context.spawn(std::make_unique<BackgroundWork>(ask), {});
+}
+
+std::optional<bool> ClusterAffinity::admits(ProcessContext& context, const Term& member) {
+  if (!verdicts_.contains(member))
+    std::erase_if(verdicts_, [&](const auto& each) { return !context.is_connected(each.first); });
+
+  Verdict& verdict = verdicts_[member];
+  if (const Instant now = context.time().now; now >= verdict.ask_at) {
+    verdict.ask_at = now + std::chrono::seconds(1);
+    const auto answered = [this, member](const CallResult& answer) {
+      const Term& value = answer.value;
+      if (value.is_tagged("ok", 2)) token_ = value[1];
+      // A member of release 0.9 lacks the function, and one that hangs is passed over.
+      verdicts_[member].is_same = !value.is_atom("other_cluster") && !value.is_tagged("erpc", 2);
+    };
+    ask_in_background(context, member, "stay_in_cluster", token_, kHostPatience, answered);
+  }
+  return token_.is_atom() ? std::optional(true) : verdict.is_same;
+}
 
 // Asks the nodes at once. It is a process of its own, since it outlives the request that began it.
 class RemoteSupervisors::Search final : public Process {

@@ -2,7 +2,6 @@
 // cache: a wrong entry costs a retry, and whoever finds one drops it.
 #pragma once
 
-#include <cstddef>
 #include <functional>
 #include <optional>
 #include <unordered_map>
@@ -10,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "api/calls/cluster_affinity.h"
 #include "api/calls/owner_guesses.h"
 #include "otp/node/process.h"
 
@@ -18,6 +16,29 @@ namespace supervisorring {
 
 // A member that takes longer to answer may hang, so the others are asked too.
 inline constexpr Duration kHostPatience = std::chrono::seconds(2);
+
+// Calls supervisorring:`function` from a process of its own, which outlives the caller.
+void ask_in_background(ProcessContext&, const Term& node, const char* function,
+                       const Term& argument, Duration timeout,
+                       std::function<void(const CallResult&)> then);
+
+// Keeps a client with the cluster that it has used (api/admin/cluster_requests.h).
+// erl/calls/supervisorring_affinity.erl is the same on a BEAM.
+class ClusterAffinity {
+ public:
+  // Returns what the connected member has said last, or nullopt until its first answer. It is asked
+  // in the background, at most once a second.
+  std::optional<bool> admits(ProcessContext&, const Term& member);
+
+ private:
+  struct Verdict {
+    std::optional<bool> is_same;
+    Instant ask_at{};
+  };
+
+  Term token_ = atom("none");
+  std::unordered_map<Term, Verdict> verdicts_;
+};
 
 class RemoteSupervisors {
  public:

@@ -7,8 +7,8 @@
 #include "api/data/message_requests.h"
 #include "api/data/store_proxy.h"
 #include "api/data/unowned_data.h"
+#include "api/rpc/answers.h"
 #include "cluster/gossip/ring_message.h"
-#include "cluster/member/nano_ring.h"
 #include "otp/term/answer.h"
 #include "storage/interface/record_pieces.h"
 #include "supervision/timers/dispatcher.h"
@@ -29,9 +29,6 @@ Term argument_of(const Term& term) { return term.is_tuple(2) ? term[1] : Term();
 
 // REQUIRES: the request is {Tag, Supervisor, Id}.
 ChildKey child_in(const Term& request) { return {request[1], request[2]}; }
-
-RpcError bad_argument() { return {atom("error"), atom("badarg")}; }
-Term not_done(const std::string& text) { return error_answer(Term::binary(text)); }
 
 TermAnswer to_operator(const RpcDone& done) {
   return [done](ProcessContext&, const Term& result) { done(result); };
@@ -113,7 +110,7 @@ void begin_restore(ProcessContext& context, BackupSteps& steps, const RpcDone& d
   if (Founder& founder = *steps.parts().settings.founder; founder.awaits_founding()) {
     founder.want_founding(context);
     const std::string why = founder.why_unfounded();
-    return done(founder.may_found() ? try_again(why) : not_done(why));
+    return done(founder.may_found() ? try_again(why) : error_text(why));
   }
 
   // The cluster of the backup may still run, or come back.
@@ -130,11 +127,11 @@ void begin_restore(ProcessContext& context, BackupSteps& steps, const RpcDone& d
 void end_restore(ProcessContext& context, BackupSteps& steps, const RpcDone& done) {
   DeliveryPause& pause = steps.parts().pause;
   if (!pause.is_set())
-    return done(not_done("ringnode resume or another restore has ended the pause meanwhile"));
+    return done(error_text("ringnode resume or another restore has ended the pause meanwhile"));
 
   steps.ask_all(context, BackupStep::resume, kNoArgument,
                 [&pause, done](ProcessContext& in, const Term&) {
-                  pause.end_restore(in, answer_as_term(to_operator(done)));
+                  pause.end_restore(in, to_store_answer(done));
                 });
 }
 
@@ -185,7 +182,7 @@ void export_records(ProcessContext& context, const BackupParts& parts, const Ter
     if (!page.is_tagged("ok", 5)) return done(page);
     const auto [pieces, next, count, total] = fields_of<4>(page);
     if (const auto error = joined->joiner.join(pieces, joined->records))
-      return done(not_done(error->text));
+      return done(error_text(error->text));
     if (joined->joiner.is_amid_record()) return export_records(in, parts, next, joined, done);
     done(tuple(atom("ok"), Term::list(std::move(joined->records)), next, count, total));
   });
@@ -195,8 +192,8 @@ void reserve_epochs(ProcessContext& context, const BackupParts& parts, const Ter
                     const RpcDone& done) {
   const Epoch epoch{number.as_int64().value_or(-1)};
   if (!may_be_reserved(epoch))
-    return done(not_done("expected an epoch, got " + to_text(number, 100)));
-  parts.stores.store.imports().reserve_epochs(context, epoch, answer_as_term(to_operator(done)));
+    return done(error_text("expected an epoch, got " + to_text(number, 100)));
+  parts.stores.store.imports().reserve_epochs(context, epoch, to_store_answer(done));
 }
 
 struct PageImport {
@@ -236,7 +233,7 @@ void import_records(ProcessContext& context, BackupSteps& steps, const Term& req
   std::vector<BackupRecord> records;
   for (const Term& term : terms.elements()) {
     Result<BackupRecord> record = read_backup_record(term);
-    if (!record) return done(not_done(record.error()));
+    if (!record) return done(error_text(record.error()));
     records.push_back(std::move(record).value());
   }
   PageImport page{std::move(records), Imports::Overwrite{overwrite.is_atom("true")}, done,
@@ -252,11 +249,10 @@ void begin_import(ProcessContext& context, const BackupParts& parts, const Term&
   const Result<BackupRecord> state = read_backup_record(record);
   const Imports::Overwrite overwrite{overwrites.is_atom("true")};
 
-  if (!state) return done(not_done(state.error()));
+  if (!state) return done(error_text(state.error()));
   if (state->kind != BackupRecord::Kind::state || !state->side_rows.empty())
-    return done(not_done("expected a state without side rows"));
-  parts.stores.store.imports().begin_import(context, id, *state, overwrite,
-                                            answer_as_term(to_operator(done)));
+    return done(error_text("expected a state without side rows"));
+  parts.stores.store.imports().begin_import(context, id, *state, overwrite, to_store_answer(done));
 }
 
 void import_rows(ProcessContext& context, const BackupParts& parts, const Term& request,
@@ -264,8 +260,8 @@ void import_rows(ProcessContext& context, const BackupParts& parts, const Term& 
   const auto [number, piece] = fields_of<2>(request);
   const Imports::ImportId id{number.as_int64().value_or(0)};
   const Result<store::RowsPage> page = read_rows_piece(piece);
-  if (!page) return done(not_done(page.error()));
-  parts.stores.store.imports().import_rows(context, id, *page, answer_as_term(to_operator(done)));
+  if (!page) return done(error_text(page.error()));
+  parts.stores.store.imports().import_rows(context, id, *page, to_store_answer(done));
 }
 
 void erase_states(ProcessContext& context, const BackupParts& parts, const Term& keys,
@@ -273,7 +269,7 @@ void erase_states(ProcessContext& context, const BackupParts& parts, const Term&
   if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
   PageImport page{{}, Imports::Overwrite::yes, done};
   for (const Term& key : keys.elements()) {
-    if (!stored_key(key)) return done(not_done("expected a key, got " + to_text(key, 200)));
+    if (!stored_key(key)) return done(error_text("expected a key, got " + to_text(key, 200)));
     const Term &supervisor = key[0], &id = key[1], part = key.is_tuple(3) ? key[2] : Term();
     page.records.push_back({BackupRecord::Kind::no_state, {supervisor, id}, part, {}});
   }
@@ -288,15 +284,10 @@ void delete_unowned(ProcessContext& context, const BackupParts& parts, const Ter
   if (!parts.unowned.is_unowned(supervisor)) return done(atom("runs"));
   if (!parts.views.is_active()) return done(try_again("the view is changing"));
 
-  struct Deletions {
-    std::size_t open;
-    Term answer = atom("ok");
-  };
-  const auto deletions = std::make_shared<Deletions>(Deletions{ids.size() + 1});
-  const auto deleted = [deletions, done](ProcessContext&, const StoreResult& result) {
-    if (!result) deletions->answer = try_again("the store answers " + to_text(result.reason()));
-    if (--deletions->open == 0) done(deletions->answer);
-  };
+  const auto deleted =
+      after_all(ids.size() + 1, [done](ProcessContext&, const StoreResult& result) {
+        done(result ? atom("ok") : try_again("the store answers " + to_text(result.reason())));
+      });
   for (const Term& id : ids.elements()) parts.unowned.remove(context, {supervisor, id}, deleted);
   deleted(context, StoreResult::ok());
 }
@@ -304,8 +295,8 @@ void delete_unowned(ProcessContext& context, const BackupParts& parts, const Ter
 void change_pause(ProcessContext& context, const BackupParts& parts, const Term& change,
                   const RpcDone& done) {
   if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
-  if (change.is_atom("pause")) parts.pause.set(context, answer_as_term(to_operator(done)));
-  else if (change.is_atom("resume")) parts.pause.clear(context, answer_as_term(to_operator(done)));
+  if (change.is_atom("pause")) parts.pause.set(context, to_store_answer(done));
+  else if (change.is_atom("resume")) parts.pause.clear(context, to_store_answer(done));
   else done(bad_argument());
 }
 
@@ -315,12 +306,12 @@ void read_state(ProcessContext& context, const BackupParts& parts, const Term& r
   const ChildKey child = child_in(request);
   if (proxy.ask(context, child.supervisor, "store", {request}, to_operator(done))) return;
   const store::WithLazyRows with_lazy{request.is_tagged("read_with_rows", 3)};
-  parts.stores.store.read(context, child, with_lazy, answer_as_term(to_operator(done)));
+  parts.stores.store.read(context, child, with_lazy, to_store_answer(done));
 }
 
 Term remove_by_force(ProcessContext& context, const BackupParts& parts, const Term& node) {
-  if (!is_member_name(node)) return not_done("expected a node, got " + to_text(node, 100));
-  if (const auto error = parts.views.remove_by_force(context, node)) return not_done(error->text);
+  if (!is_member_name(node)) return error_text("expected a node, got " + to_text(node, 100));
+  if (const auto error = parts.views.remove_by_force(context, node)) return error_text(error->text);
   return atom("ok");
 }
 
@@ -337,7 +328,7 @@ void serve_store_request(ProcessContext& context, BackupSteps& steps, const Term
     return export_pieces(context, parts, argument, to_operator(done));
   if (request.is_tagged("snapshot", 3))
     return parts.stores.store.exports().open_state(context, child_in(request),
-                                                   answer_as_term(to_operator(done)));
+                                                   to_store_answer(done));
   if (request.is_tagged("begin_import", 4)) return begin_import(context, parts, request, done);
   if (request.is_tagged("import_rows", 3)) return import_rows(context, parts, request, done);
   if (request.is_tagged("reserve", 2)) return reserve_epochs(context, parts, argument, done);
@@ -349,7 +340,7 @@ void serve_store_request(ProcessContext& context, BackupSteps& steps, const Term
   if (request.is_tagged("read", 3) || request.is_tagged("read_with_rows", 3))
     return read_state(context, parts, request, done);
   if (request.is_tagged("delete", 3))
-    return parts.unowned.remove(context, child_in(request), answer_as_term(to_operator(done)));
+    return parts.unowned.remove(context, child_in(request), to_store_answer(done));
   if (request.is_tagged("delete_all", 3)) return delete_unowned(context, parts, request, done);
   if (request.is_tagged("messages", 3)) {
     const auto [supervisor, command] = fields_of<2>(request);

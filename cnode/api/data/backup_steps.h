@@ -19,7 +19,6 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <string>
 
 #include "api/data/backup.h"
 #include "cluster/member/peer_topic.h"

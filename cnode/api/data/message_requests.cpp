@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "api/data/unowned_data.h"
+#include "api/rpc/answers.h"
 #include "otp/term/answer.h"
 #include "supervision/timers/dispatcher.h"
-#include "supervisorring/external_format.h"
 
 namespace supervisorring {
 namespace {
@@ -24,8 +24,6 @@ constexpr std::size_t kListedDueRows = 2'000;
 constexpr std::size_t kRowsOfOneEdit = 256;
 constexpr Duration kEditIsRetriedFor = std::chrono::seconds(20);
 constexpr Duration kEditRetryPause = std::chrono::milliseconds(100);
-
-Term message_error(const std::string& text) { return error_answer(binary(text)); }
 
 // REQUIRES: it is no receipt.
 Term message_entry(const Term& id, const MessageRow& row, WallMs now) {
@@ -80,9 +78,9 @@ void list_servers_with(ProcessContext& context, Store& store, const Term& superv
       after = {store::DueTime{cursor[0].to_int64()},
                {Bytes(cursor[1].bytes()), Bytes(cursor[2].bytes())},
                Bytes(cursor[3].bytes())};
-  } catch (const BadTerm&) { return done(message_error("no cursor: " + to_text(cursor, 100))); }
+  } catch (const BadTerm&) { return done(error_text("no cursor: " + to_text(cursor, 100))); }
   const auto answer = [=](ProcessContext& in, const Result<std::vector<Store::Due>>& page) {
-    if (!page) return done(message_error(page.error()));
+    if (!page) return done(error_text(page.error()));
     std::vector<Term> ids;
     for (const auto& [row, child] : *page) {
       const auto kind = kind_of_row(row.name);
@@ -98,21 +96,21 @@ void list_servers_with(ProcessContext& context, Store& store, const Term& superv
     done(tuple(atom("ok"), Term::list(std::move(ids)), next));
   };
   const auto list = [=, &store](ProcessContext& own, const StoreResult& awaited) {
-    if (!awaited) return done(message_error(awaited.reason().as_text().value_or("")));
+    if (!awaited) return done(error_text(awaited.reason().as_text().value_or("")));
     store.due(own, due_time(last_of(backlog, wall_ms(own))), after, kListedDueRows, answer);
   };
   store.await_due(context, answer_in_caller(context, list));
 }
 
 // Has the server's supervisor make the changes in their order, and answers the operator.
-class MessageEdits final : public Process {
+class MessageEdits final : public RequestProcess {
  public:
   MessageEdits(const MessageRequestParts& parts, Term server, std::deque<TableChange> changes,
                RpcDone done)
-      : unowned_(parts.unowned),
+      : RequestProcess(std::move(done)),
+        unowned_(parts.unowned),
         server_(std::move(server)),
-        changes_(std::move(changes)),
-        done_(std::move(done)) {}
+        changes_(std::move(changes)) {}
 
   void started(ProcessContext& context) override {
     until_ = context.time().now + kEditIsRetriedFor;
@@ -143,32 +141,26 @@ class MessageEdits final : public Process {
       changes_.pop_front();
       attempt(context);
     } else if (answer.is_atom("stale")) {
-      finish(context, message_error("it has gone meanwhile"));
+      finish(context, error_text("it has gone meanwhile"));
     } else if (answer.is_atom("full")) {
-      finish(context, message_error("the server has too many timers"));
+      finish(context, error_text("the server has too many timers"));
     } else if (answer.is_tagged("failed", 2) || context.time().now >= until_) {
-      finish(context, message_error("the server is unavailable: " + to_text(answer, 300)));
+      finish(context, error_text("the server is unavailable: " + to_text(answer, 300)));
     } else {
       context.send_after(kEditRetryPause, context.self(), atom("again"));
     }
   }
 
-  void finish(ProcessContext& context, const Term& answer) {
-    done_(answer);
-    context.exit(atom("normal"));
-  }
-
   UnownedData& unowned_;
   const Term server_;
   std::deque<TableChange> changes_;
-  const RpcDone done_;
   Instant until_;
 };
 
 void edit_messages(ProcessContext& context, const MessageRequestParts& parts, const Term& server,
                    std::deque<TableChange> changes, const RpcDone& done) {
   if (!context.spawn(std::make_unique<MessageEdits>(parts, server, std::move(changes), done), {}))
-    done(message_error("the node has too many processes"));
+    done(error_text("the node has too many processes"));
 }
 
 // A dead letter is at its target already, so it is retried as a timer there. That of a suspended
@@ -206,7 +198,7 @@ void retry_or_drop(ProcessContext& context, const MessageRequestParts& parts, co
     const bool is_dead = row.queue.kind() == RowKind::dead;
     if (request.is_tuple(3) ? request[2] != integer(row.number) : !is_dead) continue;
     if (retries && !is_dead)
-      return done(message_error("number " + std::to_string(row.number) + " is no dead letter"));
+      return done(error_text("number " + std::to_string(row.number) + " is no dead letter"));
     guards.push_back(table::ref(row));
     operations.push_back(table::erase(row));
     if (retries) operations.push_back(retry_of(row, suspended, wall_ms(context)));
@@ -214,7 +206,7 @@ void retry_or_drop(ProcessContext& context, const MessageRequestParts& parts, co
   }
   if (!guards.empty()) add_change();
   if (changes.empty() && request.is_tuple(3))
-    return done(message_error("the server has no number " + to_text(request[2], 100)));
+    return done(error_text("the server has no number " + to_text(request[2], 100)));
   edit_messages(context, parts, server, std::move(changes), done);
 }
 
@@ -224,8 +216,8 @@ void serve_message_request(ProcessContext& context, const MessageRequestParts& p
                            const Term& supervisor, const Term& request, const RpcDone& done) {
   ServerAccess& access = parts.dispatcher.access();
   if (access.supervisor(supervisor) == nullptr && !parts.unowned.may_have_states(supervisor))
-    return done(message_error("this member runs no supervisor " + to_text(supervisor, 100) +
-                              " with servers on demand"));
+    return done(error_text("this member runs no supervisor " + to_text(supervisor, 100) +
+                           " with servers on demand"));
   if (request.is_tagged("dead", 2))
     return list_servers_with(context, parts.store, supervisor, Backlog::dead, request[1], done);
   if (request.is_tagged("overdue", 2))
@@ -235,14 +227,14 @@ void serve_message_request(ProcessContext& context, const MessageRequestParts& p
   if (!lists && !request.is_tagged("retry", 3) && !request.is_tagged("drop", 3) &&
       !request.is_tagged("retry_dead", 2) && !request.is_tagged("drop_dead", 2) &&
       !request.is_tagged("drop_all", 2))
-    return done(RpcError{atom("error"), atom("badarg")});
+    return done(bad_argument());
   const Term server = tuple(supervisor, request[1]);
   if (request[0].is_atom("drop_all"))
     return edit_messages(context, parts, server, {TableChange{table::Always{}, {table::Purge{}}}},
                          done);
   const Disclosure disclosure = access.disclosure(supervisor);
   const auto with_rows = [=](ProcessContext& own, Result<std::vector<MessageRow>> rows) {
-    if (!rows) return done(message_error(rows.error()));
+    if (!rows) return done(error_text(rows.error()));
     std::erase_if(*rows, [](const auto& row) { return row.queue.kind() == RowKind::receipt; });
     std::ranges::sort(*rows, {}, &MessageRow::number);
     if (!lists) return retry_or_drop(own, parts, server, request, *rows, done);

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <unordered_set>
 #include <utility>
 
+#include "api/rpc/answers.h"
 #include "storage/interface/backup_record.h"
 #include "supervision/timers/due_scanner.h"
 #include "supervisorring/external_format.h"
@@ -34,6 +36,32 @@ BackupRecord with_rows_of(const MessageTable& table, const ChildKey& child, cons
   rows.insert(rows.end(), edited.begin(), edited.end());
   return {BackupRecord::Kind::state, child, Term(), store::Value::of(Bytes(saved[0].bytes())),
           std::move(rows)};
+}
+
+void erase_stored_child(ProcessContext& context, Stores& stores, const ChildKey& child,
+                        const StoreAnswer& then) {
+  stores.store.remove(context, child, [=, &stores](ProcessContext& in, const StoreResult& result) {
+    if (!result || !stores.children.keeps(child.supervisor, child.id)) return then(in, result);
+    stores.children.write(in, child.supervisor, child.id, std::nullopt, then);
+  });
+}
+
+void clear_supervisor(ProcessContext& context, const RingView& ring, const CurrentView& views,
+                      ConnectedNodes& connected, Stores& stores, const Term& supervisor,
+                      const Term& static_ids, const RpcDone& done) {
+  connected.supervisor_starts(context.time().now);
+  if (views.has_older_members()) return done(atom("ok"));
+  if (!views.is_active() || !stores.children.is_complete()) return done(atom("wait"));
+  NodeSet runners = views.view()->runners(supervisor);
+  runners.erase(ring.self());
+  if (!runners.empty()) return done(atom("ok"));
+
+  std::unordered_set<Term> ids = stores.checkpoints.ids_of(supervisor);
+  ids.insert(static_ids.elements().begin(), static_ids.elements().end());
+  for (const SharedSpec& child : stores.children.children(supervisor)) ids.insert(child->id);
+  const auto cleared = after_all(ids.size() + 1, to_store_answer(done));
+  for (const Term& id : ids) erase_stored_child(context, stores, {supervisor, id}, cleared);
+  cleared(context, StoreResult::ok());
 }
 
 }  // namespace
@@ -126,10 +154,7 @@ void UnownedData::finish_pass(Instant now) {
 
 void UnownedData::remove(ProcessContext& context, const ChildKey& child, const StoreAnswer& then) {
   if (!is_unowned(child.supervisor) || !views_.is_active()) return then(context, not_unowned());
-  stores_.store.remove(context, child, [=, this](ProcessContext& in, const StoreResult& result) {
-    if (!result || !stores_.children.keeps(child.supervisor, child.id)) return then(in, result);
-    stores_.children.write(in, child.supervisor, child.id, std::nullopt, then);
-  });
+  erase_stored_child(context, stores_, child, then);
 }
 
 void UnownedData::edit_messages(ProcessContext& context, const ChildKey& child,
@@ -153,6 +178,17 @@ void UnownedData::edit_messages(ProcessContext& context, const ChildKey& child,
   };
   // The import replaces all side rows.
   stores_.store.read(context, child, store::WithLazyRows::yes, edit);
+}
+
+void define_clear(Node& node, const MemberSettings& settings, const RingView& ring,
+                  const CurrentView& views, ConnectedNodes& connected, Stores& stores) {
+  const auto clear = [&](ProcessContext& context, const std::vector<Term>& arguments,
+                         const RpcDone& done) {
+    if (settings.host->kind() != MemberKind::beam || !arguments[1].is_list())
+      return done(bad_argument());
+    clear_supervisor(context, ring, views, connected, stores, arguments[0], arguments[1], done);
+  };
+  node.define_function("supervisorring", "clear", 2, clear, Callers::operators);
 }
 
 }  // namespace supervisorring

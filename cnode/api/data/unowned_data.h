@@ -7,9 +7,10 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <vector>
 
 #include "cluster/member/peer_topic.h"
+#include "otp/node/node.h"
+#include "placement/membership/connected_nodes.h"
 #include "placement/owners/supervisors.h"
 #include "storage/interface/state_scan.h"
 #include "storage/stores.h"
@@ -69,5 +70,14 @@ class UnownedData final : public PeerTopic {
   ViewNumber counted_in_ = ViewNumber::none;
   Instant next_pass_{};
 };
+
+// Defines clear(Supervisor, StaticIds), which a BEAM asks before it starts a supervisor that has
+// `persist => false`.
+//
+// Unless another member of the view runs that supervisor, it deletes the supervisor's dynamic
+// children and all its checkpoints. The result is ok, {error, Why}, or `wait` while this member is
+// in no active view.
+void define_clear(Node&, const MemberSettings&, const RingView&, const CurrentView&,
+                  ConnectedNodes&, Stores&);
 
 }  // namespace supervisorring

@@ -1,5 +1,3 @@
-#include <algorithm>
-
 #include <limits>
 #include <set>
 #include "api/health/health.h"
@@ -180,46 +178,33 @@ std::string metrics_text(const Term& status) {
   const auto add = [&](const char* name, const char* help, MetricType type) -> MetricFamily& {
     return families.emplace_back(MetricFamily{name, help, type, {}});
   };
-  for (const OfNode& each : kOfNode)
-    add(each.name, each.help, MetricType::gauge)
-        .metrics.push_back(Metric{{}, number(status, each.key)});
-  const Term* const drain = status.find(atom("drain"));
-  add("supervisorring_drained", "1: the node owns no children until undrain", MetricType::gauge)
-      .metrics.push_back(Metric{{}, drain ? number(*drain, "self") : 0});
-
-  add("supervisorring_states_dropped_total", "States of children that this node has dropped",
-      MetricType::counter)
-      .metrics.push_back(Metric{{}, number(status, "states_dropped")});
-
-  const Term* const workers = status.find("workers");
-  add("supervisorring_worker_crashes_total", "Crashes of the C++ worker processes beside a BEAM",
-      MetricType::counter)
-      .metrics.push_back(Metric{{}, workers ? number(*workers, "crashes") : 0});
+  // A map that is missing has only zeros.
+  const auto add_figure = [&](const Term* map, const OfNode& figure) {
+    const bool counts = std::string_view(figure.name).ends_with("_total");
+    add(figure.name, figure.help, counts ? MetricType::counter : MetricType::gauge)
+        .metrics.push_back(Metric{{}, map ? number(*map, figure.key) : 0});
+  };
+  for (const OfNode& each : kOfNode) add_figure(&status, each);
+  add_figure(status.find("drain"),
+             {"self", "supervisorring_drained", "1: the node owns no children until undrain"});
+  add_figure(&status, {"states_dropped", "supervisorring_states_dropped_total",
+                       "States of children that this node has dropped"});
+  add_figure(status.find("workers"), {"crashes", "supervisorring_worker_crashes_total",
+                                      "Crashes of the C++ worker processes beside a BEAM"});
 
   const Term* const copy = status.find("catching_up");
   const bool copies = copy != nullptr && copy->is_map();
   add("supervisorring_catching_up", "1: the node lacks data, and is not ready", MetricType::gauge)
       .metrics.push_back(Metric{{}, copies ? 1.0 : 0.0});
-  for (const OfNode& each : kOfCatchUp)
-    add(each.name, each.help, MetricType::gauge)
-        .metrics.push_back(Metric{{}, copies ? number(*copy, each.key) : 0});
-  const Term* const disk = status.find("disk");
-  for (const OfNode& each : kOfDisk)
-    add(each.name, each.help, MetricType::gauge)
-        .metrics.push_back(Metric{{}, disk ? number(*disk, each.key) : 0});
+  for (const OfNode& each : kOfCatchUp) add_figure(copies ? copy : nullptr, each);
+  for (const OfNode& each : kOfDisk) add_figure(status.find("disk"), each);
   for (const OfNode& each : kOfResources) {
     MetricFamily& family = add(each.name, each.help, MetricType::gauge);
     if (const Term* const resources = status.find("resources"))
       for (const auto& [name, usage] : resources->pairs())
         family.metrics.push_back(Metric{{{"resource", text_of(name)}}, number(usage, each.key)});
   }
-  const Term* const saved = status.find("saved");
-  for (const OfNode& each : kOfStore) {
-    const bool counts = std::string_view(each.name).ends_with("_total");
-    const MetricType type = counts ? MetricType::counter : MetricType::gauge;
-    add(each.name, each.help, type)
-        .metrics.push_back(Metric{{}, saved ? number(*saved, each.key) : 0});
-  }
+  for (const OfNode& each : kOfStore) add_figure(status.find("saved"), each);
 
   const Term* const all = status.find(atom("supervisors"));
   const auto supervisors = all ? all->elements() : std::span<const Term>();

@@ -1,16 +1,54 @@
-// The answers that several functions of the API have in common.
+// The answers that several functions of the API have in common, and the ways to give them.
 #pragma once
 
+#include <memory>
 #include <variant>
 
 #include "cluster/member/requests.h"
 #include "otp/node/node.h"
+#include "otp/term/answer.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
 #include "storage/interface/store.h"
 #include "supervision/supervisor/make_change.h"
 
 namespace supervisorring {
+
+inline RpcError bad_argument() { return {atom("error"), atom("badarg")}; }
+inline Term error_text(std::string_view text) { return error_answer(binary(text)); }
+
+// A process that serves one request, and ends with its answer.
+class RequestProcess : public Process {
+ public:
+  explicit RequestProcess(RpcDone done) : done_(std::move(done)) {}
+  void handle_message(ProcessContext&, const Term&) override {}
+
+ protected:
+  void finish(ProcessContext& context, ApiResult result) {
+    done_(std::move(result));
+    context.exit(atom("normal"));
+  }
+
+ private:
+  const RpcDone done_;
+};
+
+// Answers `system_limit` if there is no room for the process.
+inline void spawn_request(ProcessContext& context, std::unique_ptr<Process> process,
+                          const RpcDone& done) {
+  if (!context.spawn(std::move(process), {})) done(RpcError{atom("error"), atom("system_limit")});
+}
+
+// Returns a function that takes `count` results. `then` gets the last failure among them, or ok.
+inline StoreAnswer after_all(std::size_t count, StoreAnswer then) {
+  const auto state =
+      std::make_shared<std::pair<std::size_t, StoreResult>>(count, StoreResult::ok());
+  return [state, then = std::move(then)](ProcessContext& context, const StoreResult& result) {
+    auto& [open, outcome] = *state;
+    if (!result) outcome = result;
+    if (--open == 0) then(context, outcome);
+  };
+}
 
 inline ApiAnswer to_done(RpcDone done) {
   return [done = std::move(done)](ProcessContext&, ApiResult answer) { done(std::move(answer)); };

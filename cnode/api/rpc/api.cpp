@@ -5,7 +5,6 @@
 #include "api/calls/call.h"
 #include "api/calls/exec.h"
 #include "api/calls/owner_guesses.h"
-#include "api/calls/removal.h"
 #include "api/health/missing_code.h"
 #include "api/rpc/answers.h"
 #include "api/rpc/child_changes.h"
@@ -132,7 +131,6 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
                               state->stores.store,
                               {state->supervisors, state->views, state->stores}});
   define_store_requests(node, state->stores.store, state->committer);
-  define_removal(node);
   define_warning(node, state);
   define_running_children(node, state);
   define_gate_functions(node, state->supervisors);

@@ -3,7 +3,7 @@
 //   supervisorring        lookups.h, child_changes.h, store_requests.h,
 //                         call/4 (call.h), exec/3,4,5 (exec.h), explain/2, plan/1 (explain.h),
 //                         overview/0, find_children/1 (overview.h),
-//                         drain/0,1, undrain/0 (drain.h), carry_out_removal/2 (removal.h)
+//                         drain/0,1, undrain/0 (drain.h)
 //   'Elixir.Supervisor'   the changes and lists of this node's own local supervisor
 #pragma once
 

@@ -116,25 +116,69 @@ void api_start_child(ProcessContext& context, const ChangeParts& parts, const Te
             });
 }
 
+// Terminates a child and deletes it, whether or not the node that has asked lives to hear the
+// result. erl/api/supervisorring_ensure.erl is the same on a BEAM.
+class ChildRemoval final : public RequestProcess {
+ public:
+  ChildRemoval(std::vector<Term> child, RpcDone done)
+      : RequestProcess(std::move(done)), child_(std::move(child)) {}
+
+  void started(ProcessContext& context) override {
+    ask(context, "terminate_child", &ChildRemoval::terminated);
+  }
+  void handle_message(ProcessContext& context, const Term& /*again*/) override { started(context); }
+
+ private:
+  static constexpr int kAttempts = 20;
+  static constexpr Duration kPause = std::chrono::milliseconds(25);
+
+  void ask(ProcessContext& context, const char* function,
+           void (ChildRemoval::*then)(ProcessContext&, const Term&)) {
+    // Each change limits its own time.
+    context.erpc(context.node_name(), atom("supervisorring"), atom(function), child_, kForever,
+                 [this, then](ProcessContext& own, const CallResult& result) {
+                   if (result.ok) (this->*then)(own, result.value);
+                   else finish(own, raised(result.value));
+                 });
+  }
+
+  // erpc wraps an exit as {exit, Reason}, and an error as {exception, Reason, Stack}.
+  static RpcError raised(const Term& failure) {
+    if (failure.is_tagged("exception", 3)) return {atom("error"), failure[1]};
+    return {atom("exit"), failure.is_tagged("exit", 2) ? failure[1] : failure};
+  }
+
+  void terminated(ProcessContext& context, const Term& answer) {
+    if (answer.is_atom("ok")) ask(context, "delete_child", &ChildRemoval::deleted);
+    else finish(context, answer);
+  }
+
+  void deleted(ProcessContext& context, const Term& answer) {
+    // A temporary child is gone once it is terminated.
+    if (!answer.is_tagged("error", 2) || answer[1].is_atom("not_found"))
+      return finish(context, atom("ok"));
+    // A request or a change of membership may have started the child again.
+    const bool runs = answer[1].is_atom("running") || answer[1].is_atom("restarting");
+    if (runs && ++attempts_ < kAttempts) context.send_after(kPause, context.self(), atom("again"));
+    else finish(context, answer);
+  }
+
+  const std::vector<Term> child_;  // its supervisor and id
+  int attempts_ = 0;
+};
+
 // The children that handlers name go into the list that the members keep.
 void copy_children(ProcessContext& context, const ChangeParts& parts, const Term& sup,
                    const SharedSpecs& children, ApiAnswer then) {
-  struct Copy {
-    std::size_t open, all;
-    Term error = Term();
-  };
-  if (children.empty()) return then(context, tuple(atom("ok"), integer(0)));
+  const Term copied = ok_answer(Term::unsigned_integer(children.size()));
+  if (children.empty()) return then(context, copied);
 
-  const auto copy = std::make_shared<Copy>(Copy{children.size(), children.size()});
+  const auto written =
+      after_all(children.size(), [=](ProcessContext& in, const StoreResult& result) {
+        then(in, result ? copied : result.to_term());
+      });
   for (const SharedSpec& child : children)
-    parts.children.write(
-        context, sup, child->id, to_wire(*child),
-        [copy, then](ProcessContext& later, const StoreResult& result) {
-          if (!result) copy->error = result.to_term();
-          if (--copy->open > 0) return;
-          const auto count = static_cast<std::int64_t>(copy->all);
-          then(later, copy->error.is_tuple(2) ? copy->error : tuple(atom("ok"), integer(count)));
-        });
+    parts.children.write(context, sup, child->id, to_wire(*child), written);
 }
 
 // The child manager's list may be ten seconds old, so it counts only if the handlers fail.
@@ -202,6 +246,11 @@ void define_child_changes(Node& node, const ChangeParts& parts) {
     define(name, [parts, name](ProcessContext& ctx, const auto& a, ApiAnswer then) {
       change(ctx, parts, a[0], a[1], tuple(atom(name), a[1]), std::move(then));
     });
+
+  const auto remove = [](ProcessContext& ctx, std::vector<Term> child, const RpcDone& done) {
+    spawn_request(ctx, std::make_unique<ChildRemoval>(std::move(child), done), done);
+  };
+  node.define_function("supervisorring", "carry_out_removal", 2, remove);
 
   define_list_writes(node, parts);
 }

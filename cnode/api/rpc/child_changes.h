@@ -1,8 +1,8 @@
 // The functions of `supervisorring` that change a child, or the list of added children.
 //
 // start_child/2, terminate_child/2, restart_child/2 and delete_child/2 answer as the legacy library
-// does, on a C node and beside a BEAM. keep_child/3, forget_child/2 and copy_list/1 write the
-// list.
+// does, on a C node and beside a BEAM. carry_out_removal/2 terminates a child and deletes it.
+// keep_child/3, forget_child/2 and copy_list/1 write the list.
 #pragma once
 
 #include "api/data/store_proxy.h"

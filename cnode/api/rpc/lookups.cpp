@@ -128,7 +128,7 @@ Term api_definition(const SupervisorState* sup) {
 
 void api_which_children(ProcessContext& context, const LookupParts& parts, const Term& sup,
                         const RpcDone& done) {
-  if (!sup.is_atom()) return done(RpcError{atom("error"), atom("badarg")});
+  if (!sup.is_atom()) return done(bad_argument());
 
   const auto answer = [parts, sup, done](ProcessContext&, std::vector<Term> lists) {
     if (SupervisorState* const known = parts.supervisors.find(sup))
@@ -198,7 +198,7 @@ void define_lookups(Node& node, const LookupParts& parts) {
     api_which_children(ctx, parts, a[0], done);
   });
   define("count_children", 1, [parts](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
-    if (!a[0].is_atom()) return done(RpcError{atom("error"), atom("badarg")});
+    if (!a[0].is_atom()) return done(bad_argument());
     ask_everybody(ctx, up_in_cluster(parts), a[0], atom("count_children"),
                   [done](ProcessContext&, std::vector<Term> lists) { done(summed(lists)); });
   });

@@ -30,7 +30,7 @@ void define_store_requests(Node& node, Store& states, Committer& committer) {
 
   define("save_bytes", 5, [&committer](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     const Term& state = a[4];
-    if (!state.is_binary()) return done(RpcError{atom("error"), atom("badarg")});
+    if (!state.is_binary()) return done(bad_argument());
     committer.commit(ctx, Committer::Source::beam_checkpoint, {a[0], a[1]}, role_of(a[2]), a[3],
                      {store::Value::of(Bytes(state.bytes()))}, to_store_answer(std::move(done)));
   });

@@ -7,8 +7,8 @@
 #include "otp/term/extent.h"
 #include "worker/child/encoded_call.h"
 #include "worker/child/native_process.h"
+#include "worker/server/call_format.h"
 #include "worker/server/request_meta.h"
-#include "worker/server/server_front.h"
 
 namespace supervisorring {
 
@@ -45,7 +45,41 @@ class WayIn : public Process {
   Term monitor_;
 };
 
+class NameStandIn final : public Process {
+ public:
+  explicit NameStandIn(Term candidate) : candidate_(std::move(candidate)) {}
+
+  bool handles_system_messages() const override { return true; }
+
+  void handle_message(ProcessContext& context, const Term& message) override {
+    if (!message.is_tagged("$gen_call", 3)) return context.send(candidate_, message);
+    const Term& from = message[1];
+    if (!from.is_tuple(2) || !from[0].is_pid()) return;
+
+    const Term& caller = from[0];
+    if (caller.node() == context.node_name()) return context.fail_call(from, atom("noproc"));
+
+    const auto asked = [this, message](ProcessContext& own, const CallResult& answer) {
+      const Term runner = tuple(atom("supervisorring_transfer"), atom("runner"), integer(2));
+      if (answer.ok && answer.value == tuple(atom("initial_call"), runner))
+        own.send(candidate_, message);
+      else own.fail_call(message[1], atom("noproc"));
+    };
+    context.erpc(caller.node(), atom("erlang"), atom("process_info"),
+                 {caller, atom("initial_call")}, kCallerCheckTimeout, asked);
+  }
+
+ private:
+  static constexpr Duration kCallerCheckTimeout = std::chrono::seconds(1);
+
+  const Term candidate_;
+};
+
 }  // namespace
+
+Term spawn_stand_in(ProcessContext& candidate, const Term& name) {
+  return candidate.spawn(std::make_unique<NameStandIn>(candidate.self()), {name}).value_or(Term());
+}
 
 bool is_gen_call(const Term& message) {
   return message.is_tagged("$gen_call", 3) && message[1].is_tuple(2) && message[1][0].is_pid();

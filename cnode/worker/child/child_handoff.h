@@ -21,6 +21,14 @@ bool is_gen_call(const Term& message);
 // Returns {State}, or a binary that says why another member could not receive that.
 Term previewed_state(const Term& state);
 
+// Returns the process that has the local name of a candidate on a C node until that has its state,
+// or [] if it cannot be spawned.
+//
+// A call to the name exits with `noproc`, as it did before the candidate was started. Only a
+// migrate function gets through, and so does every message that is not a call. The candidate kills
+// this process. Beside a BEAM, erl/supervisor/supervisorring_stand_in.erl does the job.
+Term spawn_stand_in(ProcessContext& candidate, const Term& name);
+
 class ChildHandoff {
  public:
   enum class Phase : std::uint8_t {

@@ -4,16 +4,12 @@
 // All methods run on the child's strand. Those with a body here matter only to a server.
 #pragma once
 
-#include <cstddef>
 #include <optional>
 
 #include "supervisorring/gen_server.h"
 #include "worker/child/child_actions.h"
 
 namespace supervisorring {
-
-// Returns the state's external form, or the refusal if that is larger than the limit.
-Result<Bytes> encode_state_within(std::size_t limit, const Term& state);
 
 class ChildRunner {
  public:

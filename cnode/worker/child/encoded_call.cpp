@@ -12,6 +12,7 @@ namespace supervisorring {
 namespace {
 
 constexpr const char* kEncodedReplyTag = "$encoded_reply";
+constexpr BytesView kEncodedEmptyTuple{"\x83h\0", 3};
 // A smaller reply gains nothing, and may be an error at which the runtime has to look.
 constexpr std::size_t kLeastEncodedReply = 1024;
 
@@ -56,7 +57,7 @@ std::optional<GenServer::CallReaction> encoded_call::handle(GenServer& object, c
   if (!is_one(request)) return object.handle_call(request, from);
 
   if (auto* const actor = dynamic_cast<ActorBase*>(&object)) {
-    const Term bytes = stands_for_atom(request[2]) ? binary(external_form(tuple())) : request[2];
+    const Term bytes = stands_for_atom(request[2]) ? binary(kEncodedEmptyTuple) : request[2];
     if (auto reaction = actor->call_from_bytes(request[1].atom_name(), bytes, from))
       return reaction;
   }

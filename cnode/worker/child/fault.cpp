@@ -4,7 +4,6 @@
 #include "worker/child/child_strand.h"
 #include "worker/child/encoded_call.h"
 #include "worker/child/strand_reports.h"
-#include "worker/child/user_code.h"
 #include "worker/server/call_format.h"
 
 namespace supervisorring {

@@ -8,7 +8,6 @@
 // instance forwards to its successor it is `passing`, until the delegate sends nothing more here.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <vector>
 

@@ -7,7 +7,6 @@
 #include "otp/term/answer.h"
 #include "otp/term/extent.h"
 #include "otp/util/overloaded.h"
-#include "worker/child/name_stand_in.h"
 #include "worker/child/open_stream.h"
 
 namespace supervisorring {
@@ -48,8 +47,7 @@ void NativeChild::started(ProcessContext& context) {
   if (start.server) rare().server = std::make_unique<ServerFront>(context, *this, *start.server);
   if (const Term name = local_name(strand_->worker());
       start.may_run_early && !has_proxy_ && !name.is_nil())
-    rare().stand_in =
-        context.spawn(std::make_unique<NameStandIn>(context.self()), {name}).value_or(Term());
+    rare().stand_in = spawn_stand_in(context, name);
   if (strand_->worker().name.is_tagged("global", 2)) begin_with_global_name(context);
   else strand_->begin();
 }

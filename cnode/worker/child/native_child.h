@@ -168,7 +168,7 @@ class NativeChild : public MailboxProcess, private ChildHandoff::Child {
     Term timer_token;  // {timer_token, Number} is a timer's message; [] before the first timer
     std::optional<Term> loader;      // who waits until it has taken a state
     std::optional<Term> end_reason;  // what the strand ended with
-    Term stand_in;                   // a candidate's NameStandIn
+    Term stand_in;                   // of spawn_stand_in()
     std::size_t open_checkpoints = 0;
     std::int64_t number = 0;               // what epoch() gives, once it was asked for
     OrderedTable<Term, Instant> deferred;  // calls without a reply, and until when each is open

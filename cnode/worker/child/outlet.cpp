@@ -55,18 +55,17 @@ void Outlet::cast(ProcessContext& context, const child_action::CastChild& cast) 
       cast.meta.is_nil() ? Term() : list({tuple(atom("meta"), request_meta::to_map(cast.meta))});
   if (refused_ > 0) --refused_;
 
-  const auto sent = [this, child = tuple(cast.supervisor, cast.id)](ProcessContext& own,
-                                                                    const CallResult& result) {
-    if (result.ok) return cast_more(own, child);
-    warn(own, "a cast to " + to_text(child, 300), exit_reason(result.value));
-    go_on(own);
+  const Term child = tuple(cast.supervisor, cast.id);
+  const auto sent = [this, child](ProcessContext& own, const CallResult& result) {
+    after_cast(own, child, result);
   };
   context.erpc(context.node_name(), atom("supervisorring"), atom("cast_in_order"),
                {cast.supervisor, cast.id, cast.request, options}, kOutletCastTimeout, sent);
 }
 
-void Outlet::cast_more(ProcessContext& context, const Term& child) {
-  std::vector<Term> casts = refused_ == 0 ? next_casts_to(child) : std::vector<Term>();
+void Outlet::after_cast(ProcessContext& context, const Term& child, const CallResult& last) {
+  if (!last.ok) warn(context, "a cast to " + to_text(child, 300), exit_reason(last.value));
+  std::vector<Term> casts = last.ok && refused_ == 0 ? next_casts_to(child) : std::vector<Term>();
   if (casts.empty()) return go_on(context);
 
   const auto sent = [this, child, count = casts.size()](ProcessContext& own,
@@ -77,9 +76,7 @@ void Outlet::cast_more(ProcessContext& context, const Term& child) {
     }
     // After a failure they may have arrived.
     waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(count));
-    if (result.ok) return cast_more(own, child);
-    warn(own, "a cast to " + to_text(child, 300), exit_reason(result.value));
-    go_on(own);
+    after_cast(own, child, result);
   };
   context.erpc(context.node_name(), atom("supervisorring"), atom("cast_all"),
                {child, Term::list(std::move(casts))}, kOutletCastTimeout, sent);

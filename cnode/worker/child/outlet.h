@@ -6,7 +6,6 @@
 #pragma once
 
 #include <deque>
-#include <functional>
 #include <variant>
 #include <vector>
 
@@ -31,8 +30,8 @@ class Outlet {
  private:
   void go_on(ProcessContext&);
   void cast(ProcessContext&, const child_action::CastChild&);
-  // Goes on after a cast to that child, whose place this node has therefore cached.
-  void cast_more(ProcessContext&, const Term& child);
+  // After a success this node has cached the child's place, so the next casts can go together.
+  void after_cast(ProcessContext&, const Term& child, const CallResult& last);
   std::vector<Term> next_casts_to(const Term& child) const;
   void publish(ProcessContext&, const Term& topic, const Term& messages, std::vector<Term> beams,
                const Term& why_not);

@@ -2,13 +2,14 @@
 
 #include <algorithm>
 #include <stdexcept>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "otp/term/extent.h"
 #include "supervisorring/actor_base.h"
 #include "supervisorring/codec.h"
-#include "supervisorring/stored_form.h"
+#include "supervisorring/external_format.h"
 #include "supervisorring/term_cursors.h"
 #include "worker/child/child_strand.h"
 #include "worker/child/encoded_call.h"
@@ -63,6 +64,23 @@ Bytes encoded_state(const ChildStrand& strand) {
 }
 
 }  // namespace
+
+Result<Bytes> encode_state_within(std::size_t limit, const Term& state) {
+  // A state whose binaries alone are too large need not be encoded.
+  const TermExtent extent = measure(state);
+  std::size_t size = extent.binary_bytes;
+
+  Bytes encoded;
+  if (size <= limit) {
+    // A buffer that grows would need twice the memory. Few elements take more than a float's bytes.
+    encoded.reserve(size + extent.elements * 10 + 4096);
+    encode(state, AtomEncoding::minor_version_2, encoded);
+    size = encoded.size();
+  }
+  if (size <= limit) return encoded;
+  return Error{"save_state() gives " + std::to_string(size) + " bytes, the limit is " +
+               std::to_string(limit)};
+}
 
 PlainRunner& PlainRunner::shared() {
   // It is never destroyed, since threads may be left behind when the program ends.

@@ -8,6 +8,9 @@
 
 namespace supervisorring {
 
+// Returns the state's external form, or the refusal if that is larger than the limit.
+Result<Bytes> encode_state_within(std::size_t limit, const Term& state);
+
 class PlainRunner final : public ChildRunner {
  public:
   static PlainRunner& shared();

@@ -1,9 +1,8 @@
 // The process of one member of a GenServerring: the user's object, a RingMember, and what connects
 // both to the node.
 #include <algorithm>
-#include <map>
 #include <random>
-#include <unordered_set>
+#include <unordered_map>
 
 #include "cluster/serverring/ring_member.h"
 #include "supervisorring/gen_serverring.h"

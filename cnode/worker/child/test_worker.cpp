@@ -194,54 +194,44 @@ void TestWorkerBase::Impl::perform(const ChildAction& any) {
   const auto ask = [this](const Term& to, const Term& what, RequestId request) {
     asked.push_back({to, what, static_cast<std::uint64_t>(request)});
   };
-  const Overloaded cases{[&](const action::Reply& a) { take_reply(a); },
-                         [&](const action::Send& a) {
-                           sent.push_back({a.to, a.message});
-                         },
-                         [&](const action::Cast& a) {
-                           sent.push_back({a.to, a.message});
-                         },
-                         [&](const action::CastChild& a) {
-                           sent.push_back({tuple(a.supervisor, a.id), a.request});
-                         },
-                         [&](const action::Publish& a) {
-                           sent.push_back({a.topic, a.message});
-                         },
-                         [&](const action::Call& a) { ask(a.to, a.message, a.request); },
-                         [&](const action::Erpc& a) { ask(a.node, a.mfa, a.request); },
-                         [&](const action::ClaimEpoch& a) { ask({}, atom("epoch"), a.request); },
-                         [&](const action::Join& a) { ask({}, a.membership, a.request); },
-                         [&](const action::StartTimer& a) {
-                           timers.push_back({now + std::max(a.delay, Duration::zero()), a.timer});
-                         },
-                         [&](const action::CancelTimer& a) {
-                           std::erase_if(timers, [&](const Due& due) { return due.id == a.timer; });
-                         },
-                         [&](const action::InitDone& a) {
-                           if (a.result == action::InitDone::Result::ignore) ended = atom("ignore");
-                         },
-                         [&](const action::Checkpoint& a) {
-                           for (const action::Reply& waiting : a.replies) take_reply(waiting);
-                           if (a.request != RequestId::none)
-                             strand->push(child_event::Succeeded{a.request});
-                         },
-                         [&](const action::EndStream& a) {
-                           if (a.last_event)
-                             sent.push_back({a.alias, tuple(a.alias, *a.last_event)});
-                           strand->streams().forget(a.alias);
-                         },
-                         [&](const action::ShowState& a) {
-                           sent.push_back({a.from, a.state});
-                         },
-                         [&](const action::Frozen& a) { frozen.emplace(a.state); },
-                         [&](const action::ServerFrozen& a) {
-                           frozen.emplace(std::optional(server->hand_off(a.contents)));
-                         },
-                         [&](const action::StateTooLarge& a) { frozen.emplace(Error{a.why}); },
-                         [&](const action::End& a) { ended = ended.value_or(a.reason); },
-                         [&](const action::Log& a) { logged.push_back(a.text); },
-                         // Links and monitors have nobody here.
-                         [](const auto&) {}};
+  const auto send = [this](const Term& to, const Term& what) { sent.push_back({to, what}); };
+  const Overloaded cases{
+      [&](const action::Reply& a) { take_reply(a); },
+      [&](const action::Send& a) { send(a.to, a.message); },
+      [&](const action::Cast& a) { send(a.to, a.message); },
+      [&](const action::CastChild& a) { send(tuple(a.supervisor, a.id), a.request); },
+      [&](const action::Publish& a) { send(a.topic, a.message); },
+      [&](const action::Call& a) { ask(a.to, a.message, a.request); },
+      [&](const action::Erpc& a) { ask(a.node, a.mfa, a.request); },
+      [&](const action::ClaimEpoch& a) { ask({}, atom("epoch"), a.request); },
+      [&](const action::Join& a) { ask({}, a.membership, a.request); },
+      [&](const action::StartTimer& a) {
+        timers.push_back({now + std::max(a.delay, Duration::zero()), a.timer});
+      },
+      [&](const action::CancelTimer& a) {
+        std::erase_if(timers, [&](const Due& due) { return due.id == a.timer; });
+      },
+      [&](const action::InitDone& a) {
+        if (a.result == action::InitDone::Result::ignore) ended = atom("ignore");
+      },
+      [&](const action::Checkpoint& a) {
+        for (const action::Reply& waiting : a.replies) take_reply(waiting);
+        if (a.request != RequestId::none) strand->push(child_event::Succeeded{a.request});
+      },
+      [&](const action::EndStream& a) {
+        if (a.last_event) send(a.alias, tuple(a.alias, *a.last_event));
+        strand->streams().forget(a.alias);
+      },
+      [&](const action::ShowState& a) { send(a.from, a.state); },
+      [&](const action::Frozen& a) { frozen.emplace(a.state); },
+      [&](const action::ServerFrozen& a) {
+        frozen.emplace(std::optional(server->hand_off(a.contents)));
+      },
+      [&](const action::StateTooLarge& a) { frozen.emplace(Error{a.why}); },
+      [&](const action::End& a) { ended = ended.value_or(a.reason); },
+      [&](const action::Log& a) { logged.push_back(a.text); },
+      // Links and monitors have nobody here.
+      [](const auto&) {}};
   std::visit(cases, any);
 }
 

@@ -12,7 +12,7 @@
 #include <optional>
 
 #include "supervisorring/durable_terms.h"
-#include "worker/rows/row_query.h"
+#include "worker/rows/row_read.h"
 
 namespace supervisorring {
 

@@ -7,7 +7,7 @@ namespace supervisorring {
 // The receipts of calls that were repeated or have timed out would add up.
 void InnerReplies::add(const Term& receipt) {
   if (!receipt.is_tuple(4)) return;
-  const auto parsed = Receipt::from(receipt);
+  const Receipt parsed{receipt[0], receipt[1], receipt[2], receipt[3].is_atom("true")};
   if (!server::is_inner(parsed.key)) return;
 
   if (receipts_.size() >= server::kMaxOpenCalls) receipts_.clear();

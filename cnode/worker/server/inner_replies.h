@@ -33,10 +33,6 @@ class InnerReplies {
   struct Receipt {
     Term holder, key, keep_until;
     bool was_sent_once = false;
-
-    static Receipt from(const Term& term) {
-      return {term[0], term[1], term[2], term[3].is_atom("true")};
-    }
   };
 
   std::unordered_map<Term, std::vector<Receipt>> receipts_;  // by outer key

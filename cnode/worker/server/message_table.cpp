@@ -41,11 +41,6 @@ std::vector<store::SideRow> MessageTable::side_rows() const {
   return encoded;
 }
 
-bool MessageTable::has_dead_letters() const {
-  const auto found = bytes_.find(RowKind::dead);
-  return found != bytes_.end() && found->second > 0;
-}
-
 // ---- for handlers ----------------------------------------------------------------------------
 
 table::Append MessageTable::tell(const Term& target, const Term& message, WallMs now,

@@ -64,7 +64,7 @@ class MessageTable {
   void roll_back();
 
   bool empty() const { return rows_.empty(); }
-  bool has_dead_letters() const;
+  bool has_dead_letters() const { return bytes_in(RowKind::dead) > 0; }
   server::Fullness fullness() const;
   std::vector<store::SideRow> side_rows() const;
 

@@ -8,7 +8,6 @@
 #include "otp/util/overloaded.h"
 #include "worker/child/fault.h"
 #include "worker/child/native_child.h"
-#include "worker/server/server_hints.h"
 #include "worker/server/wall_time.h"
 
 namespace supervisorring {
@@ -264,7 +263,7 @@ void ServerFront::warn(ProcessContext& context, const std::string& text) {
 void ServerFront::warn_of_retry(ProcessContext& context, const ServerCall& call) {
   const Term* const key = server::idempotency_key(call.id->key);
   if (key != nullptr && ledger_.has_failed_before(call) &&
-      server::claim_hint(server::Hint::saved_failure, child_.strand_->worker().module))
+      claim_hint(ServerHint::saved_failure, child_.strand_->worker().module))
     warn(context, "does not run the call with the idempotency key " + to_text(*key, 200) +
                       " again, since it has failed after calling another server or saving a "
                       "change. That failure is its result, and a new attempt needs a new key.");

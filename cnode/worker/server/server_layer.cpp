@@ -14,7 +14,6 @@
 #include "worker/child/child_strand.h"
 #include "worker/child/later_fields.h"
 #include "worker/rows/row_format.h"
-#include "worker/server/server_hints.h"
 #include "worker/server/takeover.h"
 
 namespace supervisorring {
@@ -95,9 +94,30 @@ void refuse_if_too_deep(const Term& saved) {
     throw GenServer::Exit{unsupported_term(*cause)};
 }
 
+const Term* find_transient(const Term& state) {
+  for (std::vector<const Term*> left{&state}; !left.empty();) {
+    const Term& term = *left.back();
+    left.pop_back();
+    if (term.is_pid() || term.type() == TermType::fun) return &term;
+    if (term.is_map()) {
+      for (const auto& [key, value] : term.pairs()) left.insert(left.end(), {&key, &value});
+    } else if (term.is_tuple() || term.type() == TermType::list) {
+      for (const Term& element : term.elements()) left.push_back(&element);
+    }
+  }
+  return nullptr;
+}
+
 void warn_of_pids(ChildStrand& strand, const Term& state, BytesView encoded) {
-  if (const auto hint = server::transient_state_hint(strand.worker().module, state, encoded))
-    strand.log(LogLevel::warning, *hint);
+  // NEW_PID_EXT and SMALL_ATOM_UTF8_EXT begin each encoded pid, and each closure contains a pid.
+  constexpr BytesView kPidTags = "\x58\x77";
+  const Term* const found = encoded.contains(kPidTags) ? find_transient(state) : nullptr;
+  if (found == nullptr || !claim_hint(ServerHint::transient_state, strand.worker().module)) return;
+  strand.log(
+      LogLevel::warning,
+      "the saved state contains " + to_text(*found, 100) +
+          ". A pid is dead after a restart, and a fun fails after a deploy. Keep them outside the "
+          "state.");
 }
 
 // An Actor without a state gives none until it has been given one.

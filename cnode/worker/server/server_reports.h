@@ -3,14 +3,13 @@
 // server_ledger.h describes results.
 #pragma once
 
-#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <variant>
 
 #include "cluster/member/side_rows.h"
-#include "worker/rows/row_query.h"
+#include "worker/rows/row_read.h"
 #include "worker/server/request_table.h"
 
 namespace supervisorring {

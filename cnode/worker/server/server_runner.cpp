@@ -1,6 +1,8 @@
 #include "worker/server/server_runner.h"
 
 #include <algorithm>
+#include <mutex>
+#include <set>
 #include <stdexcept>
 #include <utility>
 
@@ -15,6 +17,13 @@ namespace supervisorring {
 
 std::string server_name(const SupervisedChild& child) {
   return "server " + to_text(child.id, 200) + " of " + to_text(child.supervisor, 100);
+}
+
+bool claim_hint(ServerHint hint, const Term& module) {
+  static std::mutex mutex;
+  static std::set<std::pair<ServerHint, std::string>> claimed;
+  const std::lock_guard lock(mutex);
+  return claimed.emplace(hint, module.atom_name()).second;
 }
 
 // ---- activation ------------------------------------------------------------------------------

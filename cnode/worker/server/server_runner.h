@@ -20,6 +20,11 @@ namespace supervisorring {
 // Names the server in the log.
 std::string server_name(const SupervisedChild&);
 
+// These hints about the code of a server are logged once for each class.
+enum class ServerHint : std::uint8_t { transient_state, saved_failure };
+// Returns true once for each hint and module. It is thread-safe.
+bool claim_hint(ServerHint, const Term& module);
+
 class ServerRunner final : public ChildRunner {
  public:
   explicit ServerRunner(ChildStrand& strand) : strand_(strand) {}

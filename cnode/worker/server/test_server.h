@@ -9,11 +9,28 @@
 
 #include "supervisorring/testing.h"
 #include "worker/child/child_strand.h"
-#include "worker/rows/memory_rows.h"
+#include "worker/rows/row_read.h"
 #include "worker/server/message_rows.h"
 #include "worker/server/server_ledger.h"
 
 namespace supervisorring {
+
+// Stands in for a store's rows of one server.
+class MemoryRows {
+ public:
+  MemoryRows() = default;
+  // REQUIRES: none of them is deleted.
+  explicit MemoryRows(RowChanges rows) : rows_(std::move(rows)) {}
+
+  // Ignores the edits of other side rows.
+  void write(const store::SideRowEdits&);
+  // Returns side rows, as Store::read_rows() does.
+  Term read(const RowsQuery&) const;
+  const RowChanges& all() const { return rows_; }
+
+ private:
+  RowChanges rows_;
+};
 
 class TestServer {
  public:

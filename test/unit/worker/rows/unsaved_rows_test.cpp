@@ -9,10 +9,10 @@
 #include "supervisorring/external_format.h"
 #include "supervisorring/gen_server.h"
 #include "term_test_kit.h"
-#include "worker/rows/memory_rows.h"
 #include "worker/rows/row_format.h"
 #include "worker/rows/staged_rows.h"
 #include "worker/server/server_ledger.h"
+#include "worker/server/test_server.h"
 
 namespace supervisorring::unsaved_rows_test {
 

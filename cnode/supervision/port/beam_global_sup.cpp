@@ -1,7 +1,6 @@
 #include "supervision/port/beam_global_sup.h"
 
 #include "cluster/member/requests.h"
-#include "supervision/port/beam.h"
 
 namespace supervisorring {
 

@@ -8,7 +8,6 @@
 // does, although the two ports have no common order.
 #pragma once
 
-#include <functional>
 #include <optional>
 
 #include "otp/node/node.h"

@@ -7,7 +7,6 @@
 // alike: another one is refused in one line.
 #pragma once
 
-#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -16,7 +15,6 @@
 
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
-#include "supervisorring/time.h"
 
 namespace supervisorring {
 

@@ -1,27 +1,30 @@
 // PortSupervision: connects the BEAM to the supervision in the program beside it.
 //
 // Each supervisor that starts on the BEAM is checked, and then runs here as a BeamGlobalSup.
-// Reports of children and proxies go to their local supervisor, and API requests to PortRequests.
-// The BEAM is told the ring, so that find/2 works there without asking. It also keeps the
-// membership's sets for a successor of this program.
+// Reports of children and proxies go to their local supervisor. The BEAM is told the ring, so that
+// find/2 works there without asking. It also keeps the membership's sets for a successor of this
+// program.
+//
+// The application's own API comes as {request, Id, Function, Arguments}, which calls a function
+// that the node defines (api/rpc/api.h) and is answered by {answer, Id, Result}. The BEAM keeps
+// each request until it is answered, and makes it again to a successor of this program. The answer
+// is then {again, Value} if a predecessor may have changed a child for it.
 #pragma once
 
 #include <functional>
 #include <memory>
-#include <string>
 
 #include "cluster/gossip/membership.h"
 #include "otp/node/node.h"
 #include "supervision/member/supervision.h"
 #include "supervision/port/beam.h"
-#include "supervision/port/port_requests.h"
 #include "supervision/port/worker_processes.h"
 
 namespace supervisorring {
 
 class PortSupervision {
  public:
-  using Leave = PortRequests::Leave;
+  using Leave = std::function<void(ProcessContext&, bool forget)>;
   // Before the node starts. The arguments outlive this object and the node's processes.
   PortSupervision(Node&, Supervision&, std::shared_ptr<const PortAttach> attach, Leave leave);
 
@@ -43,6 +46,8 @@ class PortSupervision {
   void handle_restarted(ProcessContext&, const Term& input);
   void handle_gone(ProcessContext&, const Term& input);
   void handle_report(ProcessContext&, const Term& input);
+  void handle_request(ProcessContext&, const Term& id, const Term& function, const Term& arguments);
+  void answer(const Term& id, Term result);
   void handle_leave(ProcessContext&, const Term& input);
   void send_ring(const Membership&);
 
@@ -51,7 +56,6 @@ class PortSupervision {
   const std::shared_ptr<const PortAttach> attach_;
   const Leave leave_;
   Beam beam_;
-  PortRequests requests_;
   std::unique_ptr<WorkerProcesses> workers_;
   std::optional<MembershipConfig::Sets> before_;  // what a predecessor saw, until the first view
   Term sets_;                                     // {NodeSet, UpSet} as they are

@@ -410,8 +410,7 @@ Term WorkerProcesses::status() const {
 
 std::vector<StuckChild> WorkerProcesses::stuck() const {
   std::vector<StuckChild> children;
-  for (const auto& [key, each] : groups_)
-    children.insert(children.end(), each.figures.stuck.begin(), each.figures.stuck.end());
+  for (const auto& [key, each] : groups_) children.append_range(each.figures.stuck);
   return children;
 }
 

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <memory>
-#include <string>
 #include <utility>
 
 namespace supervisorring {
@@ -132,9 +131,9 @@ void ActivationGuard::quarantine(ProcessContext& context, const Term& node, cons
                          ChildFault::Kind::killed_in_first_start,
                          is_of_workers ? "its activation keeps killing its worker process"
                                        : ChildFault::kActivationKillsNode};
-  context.log(LogLevel::error,
-              "server " + to_text(server[1], 200) + " of " + to_text(server[0], 100) +
-                  " is quarantined until it is restarted or deleted: " + fault.text);
+  context.log(
+      LogLevel::error,
+      server_text(server) + " is quarantined until it is restarted or deleted: " + fault.text);
   faults_.record(context, fault, [](ProcessContext&, const StoreResult&) {});
   // The marks go at once, since they would undo a release.
   unmark(context, server, 1, [](ProcessContext&) {});

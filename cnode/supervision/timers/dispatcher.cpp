@@ -3,11 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <iterator>
-#include <string>
 
-#include "cluster/member/peer_messages.h"
-#include "cluster/member/requests.h"
-#include "storage/interface/backup_record.h"
 #include "supervision/timers/message_delivery.h"
 #include "supervision/timers/peer_note.h"
 #include "supervision/timers/receipt_check.h"

@@ -103,15 +103,13 @@ void DueAudit::take_page(ProcessContext& context, const std::vector<Store::Due>&
 void DueAudit::read_server(ProcessContext& context, const Term& server) {
   ++open_;
   --budget_;
-  store_.read(context, key_of_server(server),
-              [this, server, self = context.self()](ProcessContext& in, const StoreResult& read) {
-                in.run_in(self, [this, server, read](ProcessContext& own) {
-                  --open_;
-                  if (read.is_temporary()) plan_pass(own.time().now, kAuditRetry);
-                  else correct(own, server, read);
-                  go_on(own);
-                });
-              });
+  const auto answered = [this, server](ProcessContext& own, const StoreResult& read) {
+    --open_;
+    if (read.is_temporary()) plan_pass(own.time().now, kAuditRetry);
+    else correct(own, server, read);
+    go_on(own);
+  };
+  store_.read(context, key_of_server(server), answer_in_caller(context, answered));
 }
 
 // It may be the present time that is wrong, so a row that can wait is left until that has settled.

@@ -4,7 +4,6 @@
 
 #include "otp/term/failure_summary.h"
 #include "supervisorring/any_duration.h"
-#include "supervisorring/external_format.h"
 #include "worker/server/wall_time.h"
 
 namespace supervisorring {
@@ -22,11 +21,6 @@ std::optional<std::chrono::milliseconds> HandlerDelivery::delay_asked_in(
     return std::nullopt;
   return std::chrono::milliseconds(
       std::clamp<std::int64_t>(answer.value[1].as_int64().value_or(0), 0, kMaxTimerMs));
-}
-
-std::string HandlerDelivery::server_text(const Term& server) {
-  const auto [supervisor, id] = key_of_server(server);
-  return "server " + to_text(id, 200) + " of " + to_text(supervisor, 100);
 }
 
 table::Append HandlerDelivery::burial(ProcessContext& context, const Term& callback,

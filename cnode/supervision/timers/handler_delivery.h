@@ -23,7 +23,6 @@ class HandlerDelivery : public Delivery {
   static std::chrono::milliseconds backoff_of(const RetryPolicy&, std::int64_t earlier_attempts);
   // Returns the delay, if the handler has put its message off.
   static std::optional<std::chrono::milliseconds> delay_asked_in(const ServerAnswer&);
-  static std::string server_text(const Term& server);
 
   // Returns the row as a suspect whose last attempt has killed a worker process. Its member has
   // survived, so the mark would not count otherwise.

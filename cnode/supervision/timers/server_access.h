@@ -2,10 +2,10 @@
 // Each function makes one attempt, and answers in the process that has called it.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "cluster/member/current_view.h"
@@ -37,6 +37,9 @@ Result<std::vector<MessageRow>> message_rows_in(const StoreResult&,
 
 // A `server` is {Supervisor, Id}.
 inline ChildKey key_of_server(const Term& server) { return {server[0], server[1]}; }
+inline std::string server_text(const Term& server) {
+  return "server " + to_text(server[1], 200) + " of " + to_text(server[0], 100);
+}
 
 class ServerAccess {
  public:

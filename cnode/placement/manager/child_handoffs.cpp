@@ -160,9 +160,7 @@ void ChildHandoffs::begin_moves(Instant now) {
 
   const auto check = [this](const Term& id) -> std::optional<HandoffSchedule::Move> {
     const KnownChild* const child = parts_.children.find(id);
-    const bool goes = child && child->owner && !parts_.children.is_ours(child) &&
-                      child->owner->is_atom() && may_hand_off(id);
-    if (!goes) return std::nullopt;
+    if (!parts_.children.belongs_elsewhere(child) || !may_hand_off(id)) return std::nullopt;
     const Term target = target_of(id, *child->owner);
     return HandoffSchedule::Move{id, target, trial_for(id, target)};
   };
@@ -333,8 +331,8 @@ void ChildHandoffs::conclude_failure(const handoff::Outcome& outcome, bool is_st
     // A server has saved what it has acknowledged, so a stop need not wait until it can move.
     if (parts_.status.is_leaving && !is_stale) parts_.endings.passivate(id, running->pid);
     const KnownChild* const child = parts_.children.find(id);
-    if (!running->spec.is_on_demand() && parts_.holders.are_recorded() && child != nullptr &&
-        child->owner != nullptr && child->owner->is_atom() && !parts_.children.is_ours(child))
+    if (!running->spec.is_on_demand() && parts_.holders.are_recorded() &&
+        parts_.children.belongs_elsewhere(child))
       parts_.fallbacks.note_failure(id, *child->owner);
   }
   if (mutated(Mutation::stop_after_failure)) parts_.endings.depose(id);

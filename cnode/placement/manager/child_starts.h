@@ -15,7 +15,6 @@
 #include "otp/util/ordered_table.h"
 #include "placement/manager/fallbacks.h"
 #include "placement/manager/holders.h"
-#include "placement/manager/local_status.h"
 #include "placement/manager/named_children.h"
 #include "placement/manager/open_handoffs.h"
 

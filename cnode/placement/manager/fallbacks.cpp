@@ -1,7 +1,5 @@
 #include "placement/manager/fallbacks.h"
 
-#include <ranges>
-
 namespace supervisorring {
 
 Term Fallbacks::reason_to_decline(const ChildSpec& spec) const {
@@ -54,16 +52,6 @@ const Fallbacks::Kept* Fallbacks::find(const Term& id) const {
 bool Fallbacks::is_declined(const Term& id) const {
   const Kept* const kept = find(id);
   return kept != nullptr && !kept->declined.is_nil();
-}
-
-std::vector<Term> Fallbacks::ids() const {
-  const auto keys = std::views::keys(kept_);
-  return {keys.begin(), keys.end()};
-}
-
-NodeSet Fallbacks::owners() const {
-  const auto keys = std::views::keys(counts_);
-  return {keys.begin(), keys.end()};
 }
 
 Fallbacks::Crashes Fallbacks::crashes() const {

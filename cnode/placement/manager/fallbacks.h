@@ -9,14 +9,13 @@
 // Invariants:
 //   - A holder offers a declined child again only when its owner has changed or reconnected.
 //   - A holder that has to give its children up hands such a child to a BEAM member, and so one
-//   whose
-//     handoff to the owner has failed.
+//     whose handoff to the owner has failed.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <optional>
+#include <ranges>
 #include <string>
 #include <utility>
 #include <vector>
@@ -50,10 +49,10 @@ class Fallbacks {
   void erase_all();
   const Kept* find(const Term& id) const;
   bool is_declined(const Term& id) const;
-  std::vector<Term> ids() const;
+  std::vector<Term> ids() const { return std::views::keys(kept_) | std::ranges::to<std::vector>(); }
 
   // Returns the owners for which this member keeps children.
-  NodeSet owners() const;
+  NodeSet owners() const { return std::views::keys(counts_) | std::ranges::to<NodeSet>(); }
   // Tells whether those have changed since the last call.
   bool take_news() { return std::exchange(has_news_, false); }
 

@@ -95,6 +95,10 @@ class KnownChildren {
   bool is_busy(const Term& id) const;  // in the supervisor's table and not down
 
   bool is_ours(const KnownChild* child) const { return child && child->is_owned_by(self_); }
+  // Another member owns it.
+  bool belongs_elsewhere(const KnownChild* child) const {
+    return child && child->owner && child->owner->is_atom() && !is_ours(child);
+  }
   bool has_failed_over(const Term& id) const;
   // Goes by the ring without the members that leave. The child need not be known.
   Result<Term> owner_of(const Term& id, const MembersView&) const;

@@ -90,14 +90,9 @@ std::unordered_map<Term, std::size_t> PlacementReport::moving_to(std::size_t lim
   for (const Term& id : of_.source.ids()) ++counts[of_.source.target(id)];
   for (const Term& id : of_.schedule.queued_ids() | std::views::take(limit))
     if (const KnownChild* const child = of_.children.find(id);
-        child != nullptr && child->owner != nullptr && child->owner->is_atom() &&
-        !child->is_owned_by(of_.members.self()))
+        of_.children.belongs_elsewhere(child))
       ++counts[*child->owner];
   return counts;
-}
-
-std::size_t PlacementReport::failing() const {
-  return static_cast<std::size_t>(std::ranges::distance(of_.retries.ids()));
 }
 
 std::vector<Term> PlacementReport::known_ids(std::size_t limit) const {

@@ -65,7 +65,8 @@ class PlacementReport {
   const std::shared_ptr<const Ring>& placed_by() const { return of_.children.placed_by(); }
   // Where the children go that move away, and how many of the first `limit` that wait for it.
   std::unordered_map<Term, std::size_t> moving_to(std::size_t limit) const;
-  std::size_t failing() const;  // children whose start or move is tried again
+  // Children whose start or move is tried again.
+  std::size_t failing() const { return of_.retries.ids().size(); }
 
  private:
   std::string doing(const Term& id) const;

@@ -6,7 +6,6 @@
 #include "cluster/gossip/ring_message.h"
 #include "cluster/member/requests.h"
 #include "supervision/member/peer_process.h"
-#include "supervision/member/top_sup.h"
 #include "supervision/supervisor/beam_modules.h"
 #include "supervision/supervisor/child_host.h"
 
@@ -21,6 +20,11 @@ constexpr Duration kLateHello = std::chrono::seconds(10);
 constexpr Duration kEndReachesAll = std::chrono::seconds(2);
 
 }  // namespace
+
+std::unique_ptr<JoinGuard> HostFactory::join_guard(const JoinGuardParts& parts, const Term& from,
+                                                   std::vector<Term> members) {
+  return std::make_unique<JoinGuard>(parts, from, std::move(members));
+}
 
 void JoinGuard::started(ProcessContext& context) {
   begun_ = context.time().now;
@@ -104,16 +108,10 @@ void JoinGuard::ask_for_added(ProcessContext& context) {
     ++open_;
     context.call(tuple(kPeerName, found_[i].member), tuple(atom("added"), found_[i].name),
                  CallOptions{kAnswer}, [this, i](ProcessContext& later, CallResult answer) {
-                   if (answer.ok) add_children(i, answer.value);
+                   if (answer.ok) found_[i].children.append_range(read_specs(answer.value));
                    answered(later);
                  });
   }
-}
-
-void JoinGuard::add_children(std::size_t supervisor, const Term& specs) {
-  auto read = read_specs(specs);
-  auto& children = found_[supervisor].children;
-  children.insert(children.end(), read.begin(), read.end());
 }
 
 // Looks once for each supervisor, however many members run it.
@@ -222,11 +220,9 @@ void JoinGuard::ask_handler(ProcessContext& context, const Term& node, std::size
   ++open_;
   context.erpc(node, module, atom("get_all"), {}, kAnswer,
                [this, node, supervisor, module](ProcessContext& ctx, CallResult answer) {
-                 if (!answer.ok || !answer.value.is_list()) {
+                 if (!answer.ok || !answer.value.is_list())
                    skip(ctx, node, "the children of " + to_text(module), answer.value);
-                 } else {
-                   add_children(supervisor, answer.value);
-                 }
+                 else found_[supervisor].children.append_range(read_specs(answer.value));
                  answered(ctx);
                });
 }
@@ -235,18 +231,14 @@ void JoinGuard::ask_handler(ProcessContext& context, const Term& node, std::size
 void JoinGuard::start_again(ProcessContext& context) {
   if (parts_.ring.leaving()) return;
   for (const RemoteSupervisor& found : found_) {
-    const auto it = found.name.is_atom()
-                        ? parts_.supervisors.by_name.find(std::string(found.name.atom_name()))
-                        : parts_.supervisors.by_name.end();
-    if (it == parts_.supervisors.by_name.end() || !it->second->down_since ||
-        *it->second->down_since + kEndReachesAll > begun_)
-      continue;
+    const SupervisorState* const sup = parts_.supervisors.find(found.name);
+    if (!sup || !sup->down_since || *sup->down_since + kEndReachesAll > begun_) continue;
     // It ended on purpose, and only here.
-    if (it->second->local_end == SupEndCause::auto_shutdown) continue;
-    context.log(LogLevel::notice, "supervisor " + to_text(found.name) + " ended here (" +
-                                      it->second->why + ") and runs on " + to_text(found.member) +
+    if (sup->local_end == SupEndCause::auto_shutdown) continue;
+    context.log(LogLevel::notice, "supervisor " + to_text(found.name) + " ended here (" + sup->why +
+                                      ") and runs on " + to_text(found.member) +
                                       ": starting it again");
-    parts_.top.start(context, it->second);
+    parts_.top.start(context, parts_.supervisors.by_name.at(std::string(found.name.atom_name())));
   }
 }
 

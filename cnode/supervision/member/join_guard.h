@@ -7,7 +7,6 @@
 // asks other questions.
 #pragma once
 
-#include <memory>
 #include <string>
 #include <string_view>
 #include <unordered_set>
@@ -68,7 +67,6 @@ class JoinGuard : public Process {
   void refresh_children();
   std::vector<ChildSpec> known_children(const Term& supervisor) const;
   void ask_for_added(ProcessContext&);
-  void add_children(std::size_t supervisor, const Term& specs);  // to found_
   bool owned_here(const PeerHello&, const Term& supervisor) const;
   // Why this node may not join while the legacy member runs the supervisor; empty: it may.
   std::string refused(const Term& legacy, const Term& supervisor) const;

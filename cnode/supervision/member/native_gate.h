@@ -6,8 +6,6 @@
 // The answer is `again` if the child does not run here.
 #pragma once
 
-#include <memory>
-
 #include "otp/node/node.h"
 #include "placement/owners/supervisors.h"
 

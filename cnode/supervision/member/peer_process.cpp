@@ -20,9 +20,7 @@ bool is_hello_or_gossip(const Term& body) {
 
 void tell_manager(ProcessContext& context, SupervisorState& sup, const Term& node, PeerKind kind) {
   sup.definition_box.notify(context, MemberEvent::owners_changed);
-  sup.manager_box.put(context, [&sup, node, kind](ProcessContext& own) {
-    sup.manager->peer_is(node, kind, own.time().now);
-  });
+  sup.tell_manager(context, [=](auto& manager, Instant now) { manager.peer_is(node, kind, now); });
 }
 
 }  // namespace
@@ -98,11 +96,8 @@ void PeerProcess::handle_nodedown(ProcessContext& context, const Term& node) {
   for (PeerTopic* topic : parts_.topics) topic->gone(context, node);
   parts_.settings.host->unkeep(tuple(atom("gate"), node));
   std::erase_if(early_asks_, [&](const auto& early) { return early.first == node; });
-  for (const auto& [name, sup] : parts_.supervisors) {
-    sup->manager_box.put(context, [sup = sup, node](ProcessContext& ctx) {
-      sup->manager->peer_gone(node, ctx.time().now);
-    });
-  }
+  for (const auto& [name, sup] : parts_.supervisors)
+    sup->tell_manager(context, [=](auto& manager, Instant now) { manager.peer_gone(node, now); });
 }
 
 // A node without a peer process is a legacy member: no need to wait for the time-out.
@@ -245,7 +240,7 @@ void PeerProcess::handle_ring(ProcessContext& context) {
   for (const auto& [name, sup] : parts_.supervisors)
     sup->definition_box.notify(context, MemberEvent::ring_changed);
   parts_.supervisors.notify_managers(context, MemberEvent::ring_changed);
-  answer_early_asks(context);
+  for (const auto& [node, ask] : std::exchange(early_asks_, {})) handle_ask(context, node, ask);
 }
 
 // ---- messages -------------------------------------------------------------------------------
@@ -307,14 +302,13 @@ void PeerProcess::announce_supervisor(ProcessContext& context, const Term& name)
 }
 
 void PeerProcess::handle_runs(ProcessContext& context, const Term& node, const PeerRuns& news) {
-  const auto found = parts_.peers.connected.find(node);
-  if (found == parts_.peers.connected.end() || !found->second.hello) return;
-  PeerInfo& peer = found->second;
-  peer.hello->apply(news);
+  PeerInfo* const peer = parts_.peers.find(node);
+  if (peer == nullptr || !peer->hello) return;
+  peer->hello->apply(news);
   parts_.resolver.on_runs(node, news);
   parts_.resolver.refresh(context, {news.supervisor});
   if (SupervisorState* const sup = parts_.supervisors.find(news.supervisor))
-    tell_manager(context, *sup, node, peer.kind_for(sup->name));
+    tell_manager(context, *sup, node, peer->kind_for(sup->name));
 }
 
 void PeerProcess::became_legacy(ProcessContext& context, const Term& node) {
@@ -359,18 +353,11 @@ void PeerProcess::handle_ask(ProcessContext& context, const Term& node, const Pe
                encode_peer_message({context.self(), PeerAnswer{ask.supervisor, {}, ask.ids}}));
 }
 
-void PeerProcess::answer_early_asks(ProcessContext& context) {
-  auto waiting = std::exchange(early_asks_, {});
-  for (const auto& [node, ask] : waiting) handle_ask(context, node, ask);
-}
-
 void PeerProcess::pass_on(ProcessContext& context, const Term& node, const Term& supervisor,
                           const PeerBody& body) {
-  const auto it = parts_.supervisors.by_name.find(std::string(supervisor.atom_name()));
-  if (it == parts_.supervisors.by_name.end()) return;
-  it->second->manager_box.put(context, [sup = it->second, node, body](ProcessContext& ctx) {
-    sup->manager->received(node, body, ctx.time().now);
-  });
+  if (SupervisorState* const sup = parts_.supervisors.find(supervisor))
+    sup->tell_manager(context,
+                      [=](auto& manager, Instant now) { manager.received(node, body, now); });
 }
 
 void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const PeerHello& hello) {
@@ -464,9 +451,8 @@ void PeerProcess::handle_leaving(ProcessContext& context, const Term& node,
   peer->second.leaving = true;
   parts_.resolver.refresh(context);  // those that are drained may be the only ones that stay
   for (const auto& [name, sup] : parts_.supervisors)
-    sup->manager_box.put(context, [sup = sup, node](ProcessContext& ctx) {
-      sup->manager->peer_is_leaving(node, ctx.time().now);
-    });
+    sup->tell_manager(context,
+                      [=](auto& manager, Instant now) { manager.peer_is_leaving(node, now); });
 }
 
 // A node that may join wants to know what it would have to run.

@@ -100,7 +100,6 @@ class PeerProcess : public Process {
   // An ask of a member that is not up here waits until it is. Before that, this ring could still
   // place the child here after the answer `not here`.
   void handle_ask(ProcessContext&, const Term& node, const PeerAsk&);
-  void answer_early_asks(ProcessContext&);
   void pass_on(ProcessContext&, const Term& node, const Term& supervisor, const PeerBody&);
   void tell_managers(ProcessContext&, const Term& node);
   void tell_gate(const Term& node);

@@ -19,9 +19,7 @@ constexpr Duration kEndsWithin = std::chrono::seconds(1);
 class Serverrings::Keeper final : public Process {
  public:
   Keeper(NativeRuntime& runtime, std::vector<Worker>& members)
-      : runtime_(runtime), members_(members) {
-    pids_.resize(members_.size());
-  }
+      : runtime_(runtime), members_(members), pids_(members.size()) {}
 
   void started(ProcessContext& context) override {
     for (std::size_t i = 0; i < members_.size(); ++i) start(context, i);
@@ -90,9 +88,7 @@ void Serverrings::add_to(Node& node) {
   node.at_start([this](ProcessContext& context) {
     auto keeper = std::make_unique<Keeper>(runtime_, members_);
     keeper_process_ = keeper.get();
-    SpawnOptions options;
-    options.trap_exit = TrapExit::yes;
-    options.of_the_node = true;
+    const SpawnOptions options{.trap_exit = TrapExit::yes, .of_the_node = true};
     keeper_ = context.spawn(std::move(keeper), options).value_or(Term());
   });
 }

@@ -8,7 +8,6 @@
 // later ones are connected to them when all have been constructed.
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <vector>
 
@@ -34,7 +33,7 @@
 #include "placement/watches/read_lease.h"
 #include "storage/interface/dropped_states.h"
 #include "storage/stores.h"
-#include "supervision/member/leave_state.h"
+#include "supervision/member/super_sup.h"
 #include "supervision/member/top_sup.h"
 #include "supervision/servers/committer.h"
 #include "supervision/servers/process_budget.h"

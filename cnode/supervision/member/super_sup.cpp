@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/member/requests.h"
 #include "supervision/supervisor/listeners.h"
 #include "supervision/supervisor/local_sup.h"
 

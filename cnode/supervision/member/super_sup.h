@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "cluster/gossip/ring_view.h"
+#include "cluster/member/defaults.h"
 #include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
 #include "otp/node/process.h"
@@ -20,12 +21,28 @@
 #include "storage/interface/dropped_states.h"
 #include "storage/stores.h"
 #include "supervision/member/caller_drain.h"
-#include "supervision/member/leave_state.h"
 
 namespace supervisorring {
 
 // So many children that were not handed over are named in the log, the others counted.
 inline constexpr std::size_t kMaxLeftNamed = 20;
+
+// Where the data of the embedded store is when this member has left.
+enum class DataLeft : std::uint8_t {
+  here,         // so its files have to stay
+  with_others,  // a member that stays has all of it
+  not_copied,   // the same as `here`, although members stay that were to copy it
+};
+
+// The time limit of a member's graceful leave, and its outcome.
+//
+// A member that is dead is taken out by `ringnode remove` instead. Under `quorum`, that command
+// waits until the voters have changed, and warns if they have not within its timeout.
+struct LeaveState {
+  Duration timeout = default_options().leave_timeout;
+  std::size_t failed_handoffs = 0;  // of children that another member was to take
+  DataLeft data_left = DataLeft::here;
+};
 
 class SuperSup : public Process {
  public:

@@ -1,12 +1,10 @@
 #include "supervision/member/supervision.h"
 
-#include "otp/term/answer.h"
 #include "supervision/member/join_guard.h"
 #include "supervision/member/native_gate.h"
 #include "supervision/member/peer_process.h"
 #include "supervision/member/shared_state.h"
 #include "supervision/member/super_sup.h"
-#include "supervision/member/top_sup.h"
 #include "supervision/supervisor/global_sup.h"
 #include "supervision/supervisor/local_sup.h"
 #include "supervision/supervisor/manager_process.h"
@@ -42,22 +40,6 @@ std::optional<CallingChild> calling_child(ProcessContext& context, const Supervi
   return CallingChild{{sup->name, instance->first}, instance->second};
 }
 
-void claim_epoch_for_caller(ProcessContext& context, SupervisionState& all, const Term& sup,
-                            StoreAnswer then) {
-  const auto child = calling_child(context, all.supervisors.find(sup));
-  if (!child) return then(context, StoreError::no_supervisor);
-  all.stores.store.claim_epoch(context, child->key, child->role,
-                               answer_in_caller(context, std::move(then)));
-}
-
-void commit_for_caller(ProcessContext& context, SupervisionState& all, const Term& sup,
-                       Commit commit, StoreAnswer then) {
-  const auto child = calling_child(context, all.supervisors.find(sup));
-  if (!child) return then(context, StoreError::no_supervisor);
-  all.committer.commit(context, Committer::Source::native, child->key, child->role, Term(),
-                       std::move(commit), answer_in_caller(context, std::move(then)));
-}
-
 }  // namespace
 
 Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& workers,
@@ -69,16 +51,22 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
       sup->servers->failures().calls_failed(child.id, atom("mailbox_full"), 1, now);
   });
   native.set_claim_epoch([this](ProcessContext& context, const Term& sup, StoreAnswer then) {
-    claim_epoch_for_caller(context, *state_, sup, std::move(then));
+    const auto child = calling_child(context, state_->find(sup));
+    if (!child) return then(context, StoreError::no_supervisor);
+    state_->stores.store.claim_epoch(context, child->key, child->role,
+                                     answer_in_caller(context, std::move(then)));
   });
   native.set_checkpoint(
       [this](ProcessContext& context, const Term& sup, const Term& state, StoreAnswer then) {
-        commit_for_caller(context, *state_, sup, {store::Value::of(Bytes(state.bytes()))},
-                          std::move(then));
+        const auto child = calling_child(context, state_->find(sup));
+        if (!child) return then(context, StoreError::no_supervisor);
+        state_->committer.commit(context, Committer::Source::native, child->key, child->role,
+                                 Term(), {store::Value::of(Bytes(state.bytes()))},
+                                 answer_in_caller(context, std::move(then)));
       });
   native.set_commit([this](ProcessContext& context, const Term& sup, const ServerWrite& write,
                            const NativeRuntime::Committed& then) {
-    const auto child = calling_child(context, state_->supervisors.find(sup));
+    const auto child = calling_child(context, state_->find(sup));
     if (!child) return then(context, StoreError::no_supervisor, AsCandidate::no);
     const auto committed = [then, role = AsCandidate{child->role == Role::candidate}](
                                ProcessContext& own, const StoreResult& result) {
@@ -89,16 +77,14 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
   });
   native.set_read_rows(
       [this](ProcessContext& context, const Term& sup, const Term& query, StoreAnswer then) {
-        const auto child = calling_child(context, state_->supervisors.find(sup));
+        const auto child = calling_child(context, state_->find(sup));
         if (!child) return then(context, StoreError::no_supervisor);
         state_->committer.read_rows(context, child->key, child->role, query,
                                     answer_in_caller(context, std::move(then)));
       });
   node.at_start([this, top = std::move(top)](ProcessContext& context) {
     const auto spawn = [&](std::unique_ptr<Process> process, const Term& name, TrapExit trap) {
-      SpawnOptions options{name, trap};
-      options.of_the_node = true;
-      context.spawn(std::move(process), options);
+      context.spawn(std::move(process), {.name = name, .trap_exit = trap, .of_the_node = true});
     };
     SupervisionState& all = *state_;
     const SuperSup::Parts super_sup{all.ring,        all.settings, all.peers,
@@ -135,14 +121,6 @@ Result<bool> Supervision::define(SupervisorDefinition definition) {
   if (!state_->supervisors.by_name.emplace(std::string(name.atom_name()), sup).second)
     return Error{"the supervisor " + to_text(name) + " is defined twice"};
   return true;
-}
-
-Result<bool> Supervision::define(ProcessContext& context, SupervisorDefinition definition) {
-  const Term name = definition.name;
-  auto defined = define(std::move(definition));
-  if (defined)
-    state_->top.start(context, state_->supervisors.by_name.at(std::string(name.atom_name())));
-  return defined;
 }
 
 std::unique_ptr<Process> Supervision::global_sup(std::shared_ptr<SupervisorState> sup) {

@@ -7,11 +7,9 @@
 
 #include <functional>
 #include <memory>
-#include <string>
 #include <vector>
 
 #include "otp/node/node.h"
-#include "storage/interface/store.h"
 #include "storage/postgres/database.h"
 #include "supervision/member/process_factory.h"
 #include "supervision/member/top_sup.h"
@@ -34,9 +32,8 @@ class Supervision final : public ProcessFactory {
   ~Supervision() override;
   Supervision(const Supervision&) = delete;
 
-  // Before the node starts, or later from a process of the node. Error: the name is taken.
+  // Call it before the node starts. Error: the name is taken.
   Result<bool> define(SupervisorDefinition);
-  Result<bool> define(ProcessContext&, SupervisorDefinition);
 
   void ring_changed(ProcessContext&);
   void may_join(ProcessContext&, std::vector<Term> members,

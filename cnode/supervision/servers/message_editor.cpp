@@ -2,7 +2,6 @@
 
 #include <chrono>
 #include <utility>
-#include <vector>
 
 #include "cluster/member/requests.h"
 #include "otp/term/answer.h"

@@ -2,7 +2,6 @@
 
 #include "otp/term/answer.h"
 #include "otp/term/reason_text.h"
-#include "worker/server/server_layer.h"
 
 namespace supervisorring {
 

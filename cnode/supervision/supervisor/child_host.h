@@ -66,7 +66,9 @@ class HostFactory {
  public:
   virtual ~HostFactory() = default;
 
-  virtual std::unique_ptr<ChildHost> children_of(LocalSup&, SupervisorState&);
+  virtual std::unique_ptr<ChildHost> children_of(LocalSup&, SupervisorState&) {
+    return std::make_unique<ChildHost>();
+  }
   virtual std::unique_ptr<JoinGuard> join_guard(const JoinGuardParts&, const Term& from,
                                                 std::vector<Term> members);
 };

@@ -10,7 +10,6 @@
 
 #include <functional>
 #include <map>
-#include <string>
 
 #include "cluster/member/peers.h"
 #include "placement/owners/supervisors.h"

@@ -1,6 +1,7 @@
 #include "supervision/supervisor/delegation.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "cluster/member/requests.h"
@@ -187,10 +188,8 @@ std::optional<Term> Delegation::known_failure(const Term& id, Instant now) const
 
 std::vector<Term> Delegation::members_to_try(const Term& id, const StartFailure& failure) const {
   const StartRemedy remedy = remedy_for(failure.kind);
-  if (remedy == StartRemedy::ask_every_member || !sup_.missing_code.is_nil()) {
-    const auto owners = parts_.resolver.ring_of(sup_);
-    return {owners->members().begin(), owners->members().end()};
-  }
+  if (remedy == StartRemedy::ask_every_member || !sup_.missing_code.is_nil())
+    return std::ranges::to<std::vector>(parts_.resolver.ring_of(sup_)->members());
 
   const std::vector<Term> beams = beams_for_servers();
   if (remedy != StartRemedy::ask_a_beam || beams.empty()) return {};

@@ -50,15 +50,6 @@ std::unique_ptr<InstanceKind> native_instances(const SupParts&, InstanceKind& be
 // Pauses a C++ instance first, unless it holds its messages already.
 void when_paused(ProcessContext&, const SupParts&, const Term& pid, const ProcessWork& then);
 
-// ---- the function of the user that carries a state ----------------------------------------------
-
-struct TransferCall {
-  Term function;
-  Term arguments;  // [Child, From, To]
-  // The function is one of supervisorring_transfer, which gets the supervisor's module too.
-  bool settles_merge = false;
-};
-TransferCall transfer_call(const handoff::Transfer&, const Term& spec);
 // Takes the atom by which the shim says which function has run.
 handoff::Callback callback_named(const Term&);
 

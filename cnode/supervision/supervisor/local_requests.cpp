@@ -4,7 +4,6 @@
 #include "otp/supervisor/start_attempt.h"
 #include "supervision/supervisor/change_request.h"
 #include "supervision/supervisor/failing_children.h"
-#include "supervision/supervisor/slow_starts.h"
 #include "supervision/timers/dispatcher.h"
 
 namespace supervisorring {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "cluster/member/shared_terms.h"
 #include "supervision/supervisor/listeners.h"
 #include "worker/server/server_protocol.h"
 #include "worker/server/server_record.h"

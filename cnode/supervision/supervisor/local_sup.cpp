@@ -9,7 +9,6 @@
 #include "otp/term/reason_text.h"
 #include "otp/util/overloaded.h"
 #include "supervision/supervisor/failing_children.h"
-#include "supervision/supervisor/slow_starts.h"
 
 namespace supervisorring {
 
@@ -91,10 +90,6 @@ std::optional<std::pair<Term, Role>> LocalSup::identify(const Term& pid) {
   const InstanceTable::Entry* const entry = table_.find(pid);
   if (entry == nullptr || entry->phase() >= InstanceTable::Phase::serving) return std::nullopt;
   return std::pair(entry->id(), entry->role());
-}
-
-void LocalSup::execute(ProcessContext& context, const std::vector<handoff::Command>& commands) {
-  for (const handoff::Command& command : commands) handoffs_.execute(context, command);
 }
 
 void LocalSup::start_children(ProcessContext& context, const std::vector<MgrStart>& starts) {

@@ -45,7 +45,6 @@ class LocalSup : public Process {
   // ---- for the child manager --------------------------------------------------------------------
   // Each start is answered by ChildManager::start_done().
   void start_children(ProcessContext&, const std::vector<MgrStart>&);
-  void execute(ProcessContext&, const std::vector<handoff::Command>&);
   // The child has exceeded its intensity. It goes back to a BEAM member if one can run it.
   void send_back(ProcessContext&, const ChildSpec&, const Term& reason);
 

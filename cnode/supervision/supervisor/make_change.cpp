@@ -15,10 +15,8 @@ constexpr Duration kLongestWait = std::chrono::milliseconds(800);
 
 class ChangeInProgress final : public Process {
  public:
-  using Answer = std::variant<Term, RpcError>;
-
   ChangeInProgress(std::string name, Change change, std::vector<Term> arguments, RpcDone done,
-                   const Answer& first)
+                   const ApiResult& first)
       : name_(std::move(name)),
         change_(std::move(change)),
         arguments_(std::move(arguments)),
@@ -34,24 +32,24 @@ class ChangeInProgress final : public Process {
       arguments_[1] = next_attempt(arguments_[1], context.make_ref());
     // The store answers in another process, which must not be the one that exits.
     change_(context, arguments_,
-            [this, pid = context.self()](ProcessContext& in, const Answer& answer) {
+            [this, pid = context.self()](ProcessContext& in, const ApiResult& answer) {
               if (in.self() == pid) answered(in, answer);
               else in.run_in(pid, [this, answer](ProcessContext& own) { answered(own, answer); });
             });
   }
 
-  static bool is_lost(const Answer& answer) {
+  static bool is_lost(const ApiResult& answer) {
     return is_unknown(answer) || is_error(answer, member_has_left());
   }
 
  private:
-  static bool is_error(const Answer& answer, const Term& error) {
+  static bool is_error(const ApiResult& answer, const Term& error) {
     const Term* const value = std::get_if<Term>(&answer);
     return value && *value == error;
   }
-  static bool is_unknown(const Answer& answer) { return is_error(answer, member_is_gone()); }
+  static bool is_unknown(const ApiResult& answer) { return is_error(answer, member_is_gone()); }
 
-  void answered(ProcessContext& context, const Answer& answer) {
+  void answered(ProcessContext& context, const ApiResult& answer) {
     const Term* const value = std::get_if<Term>(&answer);
     if (!value) return finish(context, answer);
     if (!is_lost(answer) || wait_ == kLongestWait)
@@ -72,7 +70,7 @@ class ChangeInProgress final : public Process {
                    finish(own, found.value.is_pid() ? ok_answer(found.value) : answer);
                  });
   }
-  void finish(ProcessContext& context, const Answer& answer) {
+  void finish(ProcessContext& context, const ApiResult& answer) {
     done_(answer);
     context.exit(atom("normal"));
   }
@@ -89,12 +87,11 @@ class ChangeInProgress final : public Process {
 
 RpcFunction make_change(std::string name, Change change) {
   return [=](ProcessContext& context, const std::vector<Term>& arguments, const RpcDone& done) {
-    change(context, arguments,
-           [=](ProcessContext& own, const std::variant<Term, RpcError>& answer) {
-             if (!ChangeInProgress::is_lost(answer)) return done(answer);
-             auto again = std::make_unique<ChangeInProgress>(name, change, arguments, done, answer);
-             if (!own.spawn(std::move(again), {})) done(answer);
-           });
+    change(context, arguments, [=](ProcessContext& own, const ApiResult& answer) {
+      if (!ChangeInProgress::is_lost(answer)) return done(answer);
+      auto again = std::make_unique<ChangeInProgress>(name, change, arguments, done, answer);
+      if (!own.spawn(std::move(again), {})) done(answer);
+    });
   };
 }
 

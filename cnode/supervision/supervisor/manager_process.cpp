@@ -2,11 +2,8 @@
 
 #include <algorithm>
 
-#include "cluster/member/requests.h"
-#include "supervision/member/join_check.h"
 #include "supervision/supervisor/child_host.h"
 #include "supervision/supervisor/failing_children.h"
-#include "supervision/supervisor/local_sup.h"
 
 namespace supervisorring {
 
@@ -16,57 +13,62 @@ constexpr Duration kRouterSweep = std::chrono::milliseconds(100);
 const Term kManagerTimeout = atom("$manager_timeout");
 const Term kReadListAgain = atom("$read_list");
 
+// `request` is {onnode, Id, {Pid, Ref}, Fun}.
+void refuse_onnode(ProcessContext& context, const Term& request, Term reason) {
+  const Term& from = request[2];
+  context.send(from[0], tuple(from[1], atom("executed"), error_answer(std::move(reason))));
+}
+
 }  // namespace
 
 void ManagerProcess::started(ProcessContext& context) {
-  const bool first = !sup_->manager;
-  if (first) sup_->times_fenced = parts_.views.times_fenced();
-  if (first)
+  if (!sup_->manager) {
+    sup_->times_fenced = parts_.views.times_fenced();
     sup_->manager =
         std::make_unique<ChildManager>(sup_->name, context.node_name(), context.random() >> 2);
-  sup_->manager->handoffs().source().set_migrate_timeout(parts_.settings.migrate_timeout());
-  sup_->manager->starts().set_limit(parts_.settings.max_starts());
-  sup_->manager->handoffs().source().window().set_base(parts_.settings.max_paused);
-  sup_->manager->handoffs().schedule().set_rate(&parts_.move_rate);
-  sup_->manager->share_rings(parts_.ring.rings());
-  if (first) sup_->saved = parts_.store.states_of(sup_->name);
-  sup_->manager->set_saved_states(sup_->saved.get());
+    sup_->saved = parts_.store.states_of(sup_->name);
+  }
+  ChildManager& manager = *sup_->manager;
+  manager.handoffs().source().set_migrate_timeout(parts_.settings.migrate_timeout());
+  manager.starts().set_limit(parts_.settings.max_starts());
+  manager.handoffs().source().window().set_base(parts_.settings.max_paused);
+  manager.handoffs().schedule().set_rate(&parts_.move_rate);
+  manager.share_rings(parts_.ring.rings());
+  manager.set_saved_states(sup_->saved.get());
   promised_before_ = parts_.views.promised();
   parts_.views.renew(context, sup_->name);
-  sup_->manager->await_view(context.time().now);
+  manager.await_view(context.time().now);
   // A plain pointer, because the supervisor owns its manager.
-  sup_->manager->names().set_list(
-      [sup = sup_.get()](const Term& id) { return sup->list->find(id); });
-  sup_->manager->names().set_statics(&sup_->static_children);
+  manager.names().set_list([sup = sup_.get()](const Term& id) { return sup->list->find(id); });
+  manager.names().set_statics(&sup_->static_children);
   sup_->manager_box.open(context.self());
   sup_->manager_is_starting = false;
   sup_->list->started();
   parts_.resolver.decide(context, *sup_);
   // The manager outlives this process.
-  sup_->manager->handoffs().set_heavy(
+  manager.handoffs().set_heavy(
       [&native = parts_.native](const Term& pid) { return native.is_heavy(pid); });
   if (parts_.settings.host->kind() == MemberKind::beam)
-    sup_->manager->handoffs().set_native([&workers = parts_.workers, &native = parts_.native](
-                                             const ChildSpec& spec, const Term& pid) {
+    manager.handoffs().set_native([&workers = parts_.workers, &native = parts_.native](
+                                      const ChildSpec& spec, const Term& pid) {
       return is_native_instance(workers, native, spec, pid);
     });
   else
-    sup_->manager->fallbacks().set_has_class([&workers = parts_.workers](const ChildSpec& spec) {
+    manager.fallbacks().set_has_class([&workers = parts_.workers](const ChildSpec& spec) {
       return has_class_for(workers, spec);
     });
-  sup_->manager->handoffs().set_fallback(
-      [&peers = parts_.peers, name = sup_->name](const Term& node) {
-        return can_be_fallback(peers, node, name);
-      });
+  manager.handoffs().set_fallback([&peers = parts_.peers, name = sup_->name](const Term& node) {
+    return can_be_fallback(peers, node, name);
+  });
   sup_->router.set_awaits_state(
       [&merge = parts_.merge, name = sup_->name](const Term& id, Instant now) {
         return merge.awaits_state_of({name, id}, now);
       });
   for (const auto& [id, record] : parts_.settings.host->kept_for("handoff", sup_->name))
-    sup_->manager->handoffs().source().take_over(id, record, context.time().now);
+    manager.handoffs().source().take_over(id, record, context.time().now);
   refresh_peers(context);
   expire_list(context.time().now);
-  sup_->manager->attach(sup_->local.get(), context.time().now);
+  manager.attach(sup_->local.get(), context.time().now);
   handle_ring(context);  // reads the list, too
   take_up_list(context.time().now);
   context.send_after(kHandlerInterval, context.self(), kReadListAgain);
@@ -169,12 +171,10 @@ void ManagerProcess::handle_cast(ProcessContext& context, const Term& request) {
 void ManagerProcess::handle_onnode(ProcessContext& context, const Term& request) {
   const Term& from = request[2];
   if (!from.is_tuple(2) || !from[0].is_pid() || !from[1].is_reference()) return;
-  const auto executed = [&](Term error) {
-    context.send(from[0], tuple(from[1], atom("executed"), tuple(atom("error"), std::move(error))));
-  };
-  if (parts_.ring.minority()) return executed(minority_term(parts_.ring.nodes(), parts_.ring.up()));
+  if (parts_.ring.minority())
+    return refuse_onnode(context, request, minority_term(parts_.ring.nodes(), parts_.ring.up()));
   const auto owner = parts_.resolver.owner_of(*sup_, request[1]);
-  if (!owner.node) return executed(owner.why);
+  if (!owner.node) return refuse_onnode(context, request, owner.why);
   // An owner that copies the store would only send the request back.
   const bool owner_copies = parts_.views.stays_out(*owner.node) && parts_.ring.settled() &&
                             !parts_.views.has_older_members();
@@ -185,20 +185,15 @@ void ManagerProcess::handle_onnode(ProcessContext& context, const Term& request)
                        if (route.kind == Route::Kind::here) closures_.run(own, request);
                        else if (route.kind == Route::Kind::there)
                          send_onnode(own, request, route.node, ExecForwarder::Basis::directory);
-                       else
-                         own.send(from[0], tuple(from[1], atom("executed"),
-                                                 error_answer(atom("child_server_timeout"))));
+                       else refuse_onnode(own, request, atom("child_server_timeout"));
                      });
 }
 
 void ManagerProcess::send_onnode(ProcessContext& context, const Term& request, const Term& node,
                                  ExecForwarder::Basis basis) {
   if (forwarder_.forward(context, request, node, basis)) return;
-  const Term& from = request[2];
-  context.send(
-      from[0],
-      tuple(from[1], atom("executed"),
-            error_answer(tuple(atom("placement_disagreement"), Term::list(parts_.ring.up())))));
+  refuse_onnode(context, request,
+                tuple(atom("placement_disagreement"), Term::list(parts_.ring.up())));
 }
 
 void ManagerProcess::handle_get_handler(ProcessContext& context, const Term& id, const Term& from) {
@@ -341,8 +336,7 @@ void ManagerProcess::handle_new_definition(ProcessContext& context, std::span<co
 
 void ManagerProcess::take_all_children(Instant now) {
   SharedSpecs all = sup_->static_children.specs();
-  const SharedSpecs dynamic = sup_->list->children();
-  all.insert(all.end(), dynamic.begin(), dynamic.end());
+  all.append_range(sup_->list->children());
   sup_->manager->set_children(all, now);
 }
 
@@ -441,7 +435,8 @@ void ManagerProcess::flush(ProcessContext& context) {
   if (commands_.empty()) return;
   sup_->local_box.put(context,
                       [sup = sup_, commands = std::exchange(commands_, {})](ProcessContext& own) {
-                        sup->local_process->execute(own, commands);
+                        for (const handoff::Command& command : commands)
+                          sup->local_process->handoffs().execute(own, command);
                       });
 }
 

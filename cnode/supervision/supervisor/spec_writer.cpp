@@ -1,5 +1,7 @@
 #include "supervision/supervisor/spec_writer.h"
 
+#include <algorithm>
+
 #include "cluster/member/requests.h"
 #include "otp/supervisor/start_answer.h"
 #include "otp/supervisor/start_attempt.h"
@@ -7,6 +9,51 @@
 #include "otp/util/check.h"
 
 namespace supervisorring {
+namespace {
+
+// After a quicker start the caller has its answer, and it is final if add/1 fails.
+constexpr Duration kSlowStart = std::chrono::seconds(2);
+// Nobody else stores the spec by now, and a repeat may be told any moment that the child runs.
+constexpr Duration kOverdueStartCheck = std::chrono::milliseconds(20);
+constexpr int kClosureDepth = 16;
+
+bool has_closure(const Term& term, int depth) {
+  if (term.type() == TermType::fun) return true;
+  if (depth == 0) return false;
+  const auto in = [depth](const Term& part) { return has_closure(part, depth - 1); };
+  if (term.is_map()) return std::ranges::any_of(term.pairs(), in, &Term::Pair::second);
+  return (term.is_tuple() || term.is_list()) && std::ranges::any_of(term.elements(), in);
+}
+
+void remind_of_start(ProcessContext& context, Duration after, const char* tag, const Term& spec) {
+  context.send_after(after, context.self(), tuple(atom(tag), spec));
+}
+
+void add_overdue_child(ProcessContext& context, const SupervisorState& sup, SpecWriter& writer,
+                       const Term& spec) {
+  const std::string child = "child " + to_text(*id_in(spec), 200) + " of " + to_text(sup.name);
+  const auto kept = [child](ProcessContext& in, const StoreResult& result) {
+    if (result) return;
+    in.log(LogLevel::warning, child + " has started after start_child had timed out, and is not " +
+                                  "in the list of children: " + to_text(result.reason(), 200));
+  };
+
+  // A handler gets the spec as the user gave it.
+  writer.keep(context, sup.name,
+              sup.list->spreads_itself() ? spec : with_attempt(spec, std::nullopt), kept);
+}
+
+}  // namespace
+
+void SpecWriter::warn_of_closure(ProcessContext& context, const Term& sup, const ChildSpec& spec) {
+  if (spec.restart == RestartType::temporary || !has_closure(spec.start[2], kClosureDepth) ||
+      !warned_of_closure_.insert(tuple(sup, start_target(spec).module)).second)
+    return;
+  context.log(LogLevel::warning,
+              "child " + to_text(spec.id, 200) + " of " + to_text(sup, 100) +
+                  ": its spec has an anonymous function, which will not survive a code change; "
+                  "use &Module.function/arity or {Module, :function, args}");
+}
 
 void SpecWriter::stop_again(ProcessContext& context, const Term& sup, const SharedSpec& child,
                             SpecSource::Then then) {
@@ -62,7 +109,7 @@ void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec
       return then(in, result);
     stop_again(in, sup, child, [=](ProcessContext& end) { then(end, result); });
   };
-  closures_.check(context, sup, *child);
+  warn_of_closure(context, sup, *child);
   before.list->add(context, listed ? *listed : *child, to_list, kept);
 }
 
@@ -160,6 +207,30 @@ void SpecWriter::list_changed(ProcessContext& context, const Term& sup) const {
   for (const Term& node : ring_.up())
     if (const PeerInfo* peer = peers_.find(node); peer && peer->hello)
       context.cast(tuple(name_of_child_manager(sup), node), atom("sync_children"));
+}
+
+void watch_for_slow_start(ProcessContext& context, const SupervisorState& sup, const Term& spec) {
+  const Term* const id = id_in(spec);
+  if (id != nullptr && !sup.local->find(*id))
+    remind_of_start(context, kSlowStart, "$slow_start", spec);
+}
+
+bool handle_slow_start(ProcessContext& context, const SupervisorState& sup, SpecWriter& writer,
+                       const Term& message) {
+  const bool is_overdue = message.is_tagged("$overdue_start", 2);
+  if (!is_overdue && !message.is_tagged("$slow_start", 2)) return false;
+  const Term& spec = message[1];
+  const Term* const id = id_in(spec);
+  const auto child = id != nullptr ? sup.local->find(*id) : std::nullopt;
+  if (!child || !sup.manager || sup.manager->names().spec_of(*id)) return true;
+
+  if (child->state == Supervisor::ChildState::starting)
+    remind_of_start(context, is_overdue ? kOverdueStartCheck : kChangeTimeout - kSlowStart,
+                    "$overdue_start", spec);
+  else if (is_overdue && child->state == Supervisor::ChildState::running &&
+           !sup.list->is_void(spec))
+    add_overdue_child(context, sup, writer, spec);
+  return true;
 }
 
 }  // namespace supervisorring

@@ -6,13 +6,13 @@
 #pragma once
 
 #include <memory>
+#include <unordered_set>
 
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/peers.h"
 #include "placement/membership/view_driver.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
-#include "supervision/supervisor/closure_warning.h"
 
 namespace supervisorring {
 
@@ -33,13 +33,16 @@ class SpecWriter {
 
  private:
   void stop_again(ProcessContext&, const Term& sup, const SharedSpec&, SpecSource::Then then);
+  // Warns of a stored child spec that holds an anonymous function, once for each supervisor and
+  // start module. Such a function is valid only for one version of its module.
+  void warn_of_closure(ProcessContext&, const Term& sup, const ChildSpec&);
 
   const RingView& ring_;
   const Peers& peers_;
   const Supervisors& supervisors_;
   const ViewDriver& views_;
   OwnerResolver& resolver_;
-  ClosureWarning closures_;
+  std::unordered_set<Term> warned_of_closure_;  // {Supervisor, Module}
 };
 
 // Takes the supervisor's answer to a start of `spec`. Returns {ok, Pid} in place of
@@ -82,5 +85,19 @@ class AddedChild : public std::enable_shared_from_this<AddedChild> {
   std::optional<Term> started_;
   std::optional<StoreResult> kept_;
 };
+
+// Adds a child to its supervisor's list if its start has outlasted the request.
+//
+// With a handler or a pin, the caller's member stores the spec once the owner has answered
+// (sup_request.cpp). It gives up after kChangeTimeout, and a repeat gets `already_started`. The
+// child would then run without being in the list, and end at the next change of the ring.
+//
+// The local supervisor's process calls both functions. Their only state is in its timers.
+
+// The supervisor is about to get {start_new_child, Spec} from a caller that has that timeout.
+void watch_for_slow_start(ProcessContext&, const SupervisorState&, const Term& spec);
+
+// Returns false if the message is not from one of those timers.
+bool handle_slow_start(ProcessContext&, const SupervisorState&, SpecWriter&, const Term& message);
 
 }  // namespace supervisorring

@@ -9,8 +9,10 @@ class ManySupervisors : public SupCluster {
   static std::string pool(int number) { return "pool" + std::to_string(number); }
   void start_pool(const std::string& member, int number) {
     net.run(member, [&](ProcessContext& context) {
-      SupervisorDefinition definition{atom(pool(number)), LocalDefinition{}};
-      members.at(member)->supervision->define(context, std::move(definition)).value();
+      Supervision& supervision = *members.at(member)->supervision;
+      supervision.define({atom(pool(number)), LocalDefinition{}}).value();
+      SupervisionState& all = *supervision.state();
+      all.top.start(context, all.supervisors.by_name.at(pool(number)));
     });
   }
   bool serves(const std::string& member, const std::string& supervisor) {

@@ -62,7 +62,7 @@ sr_module(api USES sr_supervision)
 sr_module(databases USES sr_storage $<BUILD_INTERFACE:Boost::headers> sqlite3 ${CMAKE_DL_LIBS}
   SOURCES storage/sqlite/* storage/libpq/*)
 # ringnode_portable replaces the sources that depend on the system.
-sr_module(program USES sr_api sr_databases ssl crypto APART "system/(linux|posix|private_copy)"
+sr_module(program USES sr_api sr_databases ssl crypto APART "system/(linux|posix)"
   SOURCES program/net/* program/files/* program/runtime/* program/system/*)
 target_link_directories(sr_otp PUBLIC $<BUILD_INTERFACE:${SR_OPENSSL_FOLDER}>)
 target_link_directories(sr_databases PUBLIC $<BUILD_INTERFACE:${SR_SQLITE_FOLDER}>)

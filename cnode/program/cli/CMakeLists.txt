@@ -19,7 +19,7 @@ target_compile_definitions(sr_main PRIVATE
 
 add_executable(ringnode)
 # This one runs the code for macOS on Linux. The linker prefers its source to sr_program's.
-add_executable(ringnode_portable EXCLUDE_FROM_ALL ../system/posix.cpp ../system/private_copy.cpp)
+add_executable(ringnode_portable EXCLUDE_FROM_ALL ../system/posix.cpp)
 target_compile_definitions(ringnode_portable PRIVATE SR_PORTABLE)
 
 include(exports.cmake)

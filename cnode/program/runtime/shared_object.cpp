@@ -15,7 +15,6 @@
 
 #include "program/files/trusted_file.h"
 #include "program/files/typed_values.h"
-#include "program/system/private_copy.h"
 #include "program/system/system.h"
 #include "worker/child/registrations.h"
 #include "worker/child/user_code.h"

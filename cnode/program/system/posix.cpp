@@ -72,6 +72,10 @@ ThreadProbe thread_probe() {
   return {.is_blocked = [](SystemThread) { return true; }};
 }
 
+void* load_private_copy(const std::string& file, void* (*load)(const std::string& file)) {
+  return load(file);
+}
+
 void set_pipe_size(int /*pipe*/, int /*bytes*/) {}
 void limit_backoff(int /*socket*/) {}
 void set_timer_slack(std::chrono::nanoseconds /*slack*/) {}

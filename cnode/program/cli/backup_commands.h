@@ -1,9 +1,11 @@
 // `ringnode backup`, which writes the dynamic children and the checkpoints of a running cluster,
-// and `pause` and `resume`, which stop and start its timers and messages.
+// `pause` and `resume`, which stop and start its timers and messages, and `displaced`.
 #pragma once
 
+#include <optional>
+#include <string>
+
 #include "program/cli/admin_client.h"
-#include "program/cli/admin_commands.h"
 
 namespace supervisorring {
 
@@ -13,11 +15,19 @@ struct BackupOptions {
   bool strict = true;  // A backup that should not take the place of an earlier one fails.
 };
 
-ExitStatus backup(const BackupOptions&, std::ostream& out, std::ostream& errors);
-ExitStatus pause_deliveries(const AdminOptions&, std::ostream& out, std::ostream& errors);
-ExitStatus resume_deliveries(const AdminOptions&, std::ostream& out, std::ostream& errors);
+struct DisplacedOptions {
+  AdminOptions node;
+  std::optional<std::string> supervisor;  // nullopt: all children
+  std::string id;
+  bool swap = false, drop = false;
+};
+
+void backup(const BackupOptions&);
+void pause_deliveries(const AdminOptions&);
+void resume_deliveries(const AdminOptions&);
+void displaced(const DisplacedOptions&);
 
 bool is_child_record(const Term& record);
-void warn_of_backup_kind(const std::string& path, const Term& kind, std::ostream& errors);
+void warn_of_backup_kind(const std::string& path, const Term& kind);
 
 }  // namespace supervisorring

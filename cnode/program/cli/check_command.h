@@ -2,11 +2,10 @@
 // only reads from the cluster, and activates nothing there.
 #pragma once
 
-#include <iosfwd>
 #include <string>
 #include <vector>
 
-#include "program/cli/admin_commands.h"
+#include "program/cli/admin_client.h"
 
 namespace supervisorring {
 
@@ -16,12 +15,11 @@ struct CheckOptions {
   std::vector<std::string> workers;
 };
 
-// Prints a line for each state that would be refused, and then returns ExitStatus::bad_input.
-ExitStatus check_states(const CheckOptions&, std::ostream& out, std::ostream& errors);
+// Prints a line for each state that would be refused, and then fails with ExitStatus::bad_input.
+void check_states(const CheckOptions&);
 
-// `ringnode workers` loads the files, and prints each registered name with its file. It returns
-// only after an error, and otherwise ends the process.
-ExitStatus list_classes(const std::vector<std::string>& files, std::ostream& out,
-                        std::ostream& errors);
+// `ringnode workers` loads the files, and prints each registered name with its file. It ends the
+// process unless there is an error.
+void list_classes(const std::vector<std::string>& files);
 
 }  // namespace supervisorring

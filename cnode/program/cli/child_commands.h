@@ -3,8 +3,7 @@
 
 #include <cstdint>
 
-#include "program/cli/admin_commands.h"
-#include "program/cli/ei_client.h"
+#include "program/cli/admin_client.h"
 
 namespace supervisorring {
 
@@ -12,11 +11,11 @@ namespace supervisorring {
 enum class ChildCommand : std::uint8_t { terminate, restart, remove };
 
 // `supervisor` and `id` are as `explain` takes them.
-ExitStatus change_child(const AdminOptions&, ChildCommand, const std::string& supervisor,
-                        const std::string& id, std::ostream& out, std::ostream& errors);
+void change_child(const AdminOptions&, ChildCommand, const std::string& supervisor,
+                  const std::string& id);
 
 // Terminates and deletes a dynamic child, also if no member runs its supervisor. Throws
 // admin::Refusal.
-void remove_stored_child(EiClient&, const AdminOptions&, const Term& supervisor, const Term& id);
+void remove_stored_child(AdminClient&, const Term& supervisor, const Term& id);
 
 }  // namespace supervisorring

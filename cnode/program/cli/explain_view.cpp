@@ -1,7 +1,5 @@
 #include "program/cli/explain_view.h"
 
-#include <span>
-
 #include "api/health/phrases.h"
 #include "program/cli/fields.h"
 
@@ -25,21 +23,14 @@ std::string reason(const Term& why) {
 }
 
 std::string joined(const Term& list) {
-  std::string text;
-  if (list.is_list())
-    for (const Term& each : list.elements()) {
-      text += text.empty() ? "" : ", ";
-      text += each.is_tuple(2) ? shown(each[0]) + " (" + reason(each[1]) + ")" : shown(each);
-    }
-  return text;
+  return listed(list, [](const Term& each) {
+    return each.is_tuple(2) ? shown(each[0]) + " (" + reason(each[1]) + ")" : shown(each);
+  });
 }
 
 // As `ringnode explain` takes them.
 std::string written(const Term& ids) {
-  std::string text;
-  if (ids.is_list())
-    for (const Term& each : ids.elements()) text += (text.empty() ? "" : ", ") + to_text(each, 100);
-  return text;
+  return listed(ids, [](const Term& each) { return to_text(each, 100); });
 }
 
 std::string here_text(const Term& explained) {
@@ -65,9 +56,8 @@ std::string explain_text(const Term& explained) {
                   " (format of OTP " + text_of(explained, "otp") + ")");
   line("point", "number " + text_of(point, "number") + " of " + text_of(point, "member") + ", at " +
                     text_of(point, "digest") + ": the first from the key on");
-  line("owner",
-       text_of(explained, "owner") +
-           (value(explained, "kept").is_atom("true") ? ", which is cordoned and keeps it" : ""));
+  line("owner", text_of(explained, "owner") +
+                    (is_true(explained, "kept") ? ", which is cordoned and keeps it" : ""));
   if (const Term set = value(explained, "members");
       set.is_list() || set.is_atom("native") || set.is_atom("beam"))
     line("members", set.is_list() ? joined(set) : shown(set));
@@ -77,8 +67,8 @@ std::string explain_text(const Term& explained) {
     line("excluded", who);
   if (const std::string who = joined(value(explained, "without_supervisor")); !who.empty())
     line("not there", "the supervisor does not run on " + who);
-  line("known", value(explained, "named").is_atom("true") ? "yes"
-                : value(explained, "on_demand").is_atom("true")
+  line("known", is_true(explained, "named") ? "yes"
+                : is_true(explained, "on_demand")
                     ? "it is a server on demand; ringnode show prints its saved state"
                 : id.is_atom() ? "no, there is no such child; a string is written '<<\"lobby\">>'"
                 : id.is_list() && id.as_text()
@@ -86,7 +76,7 @@ std::string explain_text(const Term& explained) {
                     : "no, there is no such child");
   line("here", here_text(explained));
   const Term doing = value(explained, "doing");
-  const bool is_server = value(explained, "on_demand").is_atom("true");
+  const bool is_server = is_true(explained, "on_demand");
   if (const Term load = value(explained, "load"); load.is_map())
     line("load", text_of(load, "state") + ": " + phrase::load(load));
   else if (is_server) line("load", "unknown, since its holder has not reported it");
@@ -104,9 +94,9 @@ std::string explain_text(const Term& explained) {
 std::string plan_text(const Term& plan) {
   std::string out = "up now:  " + joined(value(plan, "up")) +
                     "\nup then: " + joined(value(plan, "up_then")) + "\n";
-  const Term supervisors = value(plan, "supervisors");
-  if (!supervisors.is_list() || supervisors.size() == 0) return out + "no supervisor runs here\n";
-  for (const Term& each : supervisors.elements()) {
+  const auto supervisors = list_of(plan, "supervisors");
+  if (supervisors.empty()) return out + "no supervisor runs here\n";
+  for (const Term& each : supervisors) {
     out += text_of(each, "supervisor") + ": " + text_of(each, "moves") + " of " +
            text_of(each, "children") + " children would move";
     out += value(each, "complete").is_atom("false")
@@ -114,12 +104,10 @@ std::string plan_text(const Term& plan) {
                : "\n";
     if (const std::string who = joined(value(each, "excluded")); !who.empty())
       out += "  excluded: " + who + "\n";
-    const Term between = value(each, "moves_between");
-    if (!between.is_list()) continue;
-    for (const Term& moves : between.elements()) {
+    for (const Term& moves : list_of(each, "moves_between")) {
       const Term ids = value(moves, "ids");
-      const bool more = ids.is_list() && static_cast<std::int64_t>(ids.size()) <
-                                             value(moves, "count").as_int64().value_or(0);
+      const bool more =
+          ids.is_list() && static_cast<std::int64_t>(ids.size()) < number_of(moves, "count");
       out += "  " + text_of(moves, "from") + " -> " + text_of(moves, "to") + ": " +
              text_of(moves, "count") + " (" + written(ids) + (more ? ", ...)" : ")") + "\n";
     }

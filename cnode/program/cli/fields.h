@@ -1,6 +1,8 @@
 // The fields of an answer, a map, as people read them.
 #pragma once
 
+#include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -13,6 +15,21 @@ inline const Term* field(const Term& map, std::string_view key) {  // nullptr: t
   return map.is_map() ? map.find(key) : nullptr;
 }
 
+inline bool is_true(const Term& map, std::string_view key) {
+  const Term* value = field(map, key);
+  return value != nullptr && value->is_atom("true");
+}
+
+inline std::span<const Term> list_of(const Term& map, std::string_view key) {
+  const Term* value = field(map, key);
+  return value != nullptr && value->is_list() ? value->elements() : std::span<const Term>{};
+}
+
+inline std::int64_t number_of(const Term& map, std::string_view key) {
+  const Term* value = field(map, key);
+  return value == nullptr ? 0 : value->as_int64().value_or(0);
+}
+
 // Node names without quotes, binaries as text, and other terms cut after 100 characters. Control
 // characters become `?`.
 inline std::string shown(const Term& term) {
@@ -21,6 +38,15 @@ inline std::string shown(const Term& term) {
                                           : to_text(term, 100);
   for (char& c : text)
     if (static_cast<unsigned char>(c) < ' ') c = '?';
+  return text;
+}
+
+// The elements of a list with commas between them, or "" for another term.
+inline std::string listed(const Term& list, std::string (*text_of_element)(const Term&) = shown) {
+  std::string text;
+  if (list.is_list())
+    for (const Term& each : list.elements())
+      text += (text.empty() ? "" : ", ") + text_of_element(each);
   return text;
 }
 

@@ -6,9 +6,9 @@
 #include <iostream>
 #include <map>
 #include <span>
+#include <utility>
 
 #include "program/cli/command_files.h"
-#include "program/cli/commands/command_help.h"
 #include "program/cli/commands/literal_arguments.h"
 #include "program/cli/commands/table.h"
 #include "program/cli/prebuilt.h"
@@ -21,6 +21,51 @@ namespace {
 
 const std::string kVersionText = std::string("ringnode ") + kVersion +
                                  "\nerl_interface " SR_EI_VERSION "\ncompiler " SR_COMPILER;
+
+// The layout of `ringnode --help`.
+// It lists the commands in the order of the table, and ends each page with examples.
+class GroupedHelp final : public CLI::Formatter {
+ public:
+  std::string make_subcommands(const CLI::App* app, CLI::AppFormatMode) const override {
+    std::string text;
+    if (app->get_parent() != nullptr) return text;
+    std::string_view group;
+    for (const commands::Command& each : commands::kCommands) {
+      if (each.group.empty()) continue;
+      if (std::exchange(group, each.group) != each.group) text += "\n" + std::string(group) + ":\n";
+      std::string name = each.name;
+      name.resize(kNameWidth, ' ');
+      text += "  " + name + each.summary + "\n";
+    }
+    return text;
+  }
+
+  std::string make_help(const CLI::App* app, std::string name,
+                        CLI::AppFormatMode mode) const override {
+    std::string text = CLI::Formatter::make_help(app, std::move(name), mode);
+    text.erase(text.find_last_not_of('\n') + 1);
+    if (app->get_parent() == nullptr)
+      return text + "\n\nExamples:\n" + example("status") + example("show") + example("export") +
+             example("backup") + "\n`ringnode COMMAND --help` describes a command's flags.\n";
+    const std::string own = example(app->get_name());
+    return text + (own.empty() ? "\n" : "\n\nExample:\n" + own) +
+           (app->get_option_no_throw("Id") != nullptr ? kAboutIds : "");
+  }
+
+ private:
+  static constexpr std::size_t kNameWidth = 12;
+  static constexpr const char* kAboutIds = R"(
+Type an id as the application has it, such as 007, SKU42 or '{:user, 7}'. If both the number 42 and
+the string "42" exist, write 42. or '"42"'. Put -- before an id that is also a flag.
+)";
+
+  static std::string example(const std::string& command) {
+    for (const commands::Command& each : commands::kCommands)
+      if (command == each.name && !each.group.empty())
+        return "  ringnode " + command + " " + each.example + "\n";
+    return "";
+  }
+};
 
 // Overwrites each URL of a database, which may have a password, so that `ps` does not show it.
 void hide_urls(std::span<char*> arguments) {
@@ -38,7 +83,7 @@ std::string without_url(const std::string& text) {
 int main_with(int argc, char** argv) {
   CLI::App app{"A C++ node of an Erlang cluster: joins the ring, runs its share of the children.",
                "ringnode"};
-  app.formatter(std::make_shared<commands::GroupedHelp>());
+  app.formatter(std::make_shared<GroupedHelp>());
   app.set_version_flag("--version", kVersionText);
   app.require_subcommand(1);
   // What is misspelt is also missing, and only that would be said.
@@ -52,7 +97,7 @@ int main_with(int argc, char** argv) {
   std::map<const CLI::App*, commands::Action> actions;
   for (const commands::Command& command : commands::kCommands) {
     CLI::App* const flags = app.add_subcommand(command.name, command.summary);
-    actions[flags] = command.add_flags(*flags);
+    actions.emplace(flags, command.add_flags(*flags));
   }
 
   read_as_typed(app);
@@ -69,7 +114,14 @@ int main_with(int argc, char** argv) {
       return to_int(refuse_port(error.what()));
     return app.exit(error) == 0 ? to_int(ExitStatus::ok) : to_int(ExitStatus::usage);
   }
-  return to_int(actions.at(app.get_subcommands().front())());
+
+  const CLI::App* const chosen = app.get_subcommands().front();
+  try {
+    return to_int(actions.at(chosen)());
+  } catch (const admin::Refusal& refusal) {
+    std::cerr << "ringnode " << chosen->get_name() << ": " << refusal.why << '\n';
+    return to_int(refusal.status);
+  }
 }
 
 // A command whose output is lost has failed.

@@ -2,12 +2,11 @@
 
 #include <chrono>
 #include <functional>
-#include <ostream>
+#include <iostream>
 #include <unordered_set>
 #include <vector>
 
 #include "api/health/phrases.h"
-#include "program/cli/admin_client.h"
 #include "program/cli/fields.h"
 #include "supervisorring/external_format.h"
 
@@ -21,16 +20,18 @@ using AskMessages = std::function<Term(const Term& request)>;
 
 bool is_overdue_entry(const Term& entry) { return text_of(entry, "overdue") == "true"; }
 
-void print_message(const Term& entry, std::ostream& out) {
-  out << to_text(entry.at("id"), 1'000) << ' ' << text_of(entry, "number") << ' '
-      << (is_overdue_entry(entry) ? "overdue " : "") << text_of(entry, "kind");
+void print_message(const Term& entry) {
+  std::cout << to_text(entry.at("id"), 1'000) << ' ' << text_of(entry, "number") << ' '
+            << (is_overdue_entry(entry) ? "overdue " : "") << text_of(entry, "kind");
   for (const char* key : {"name", "to", "from", "every"})
-    if (const Term* const value = entry.find(key)) out << ' ' << key << ' ' << to_text(*value, 300);
+    if (const Term* const value = entry.find(key))
+      std::cout << ' ' << key << ' ' << to_text(*value, 300);
   const Result<Term> message = decode_whole(entry.at("message").bytes());
-  out << (entry.find("suspended") != nullptr ? " suspended"
-                                             : " at " + phrase::utc(entry.at("at").to_int64()))
-      << ": " << (message ? to_text(*message, 1'000) : message.error()) << '\n';
-  if (entry.find("reason") != nullptr) out << "  " << text_of(entry, "reason") << '\n';
+  std::cout << (entry.find("suspended") != nullptr
+                    ? " suspended"
+                    : " at " + phrase::utc(entry.at("at").to_int64()))
+            << ": " << (message ? to_text(*message, 1'000) : message.error()) << '\n';
+  if (entry.find("reason") != nullptr) std::cout << "  " << text_of(entry, "reason") << '\n';
 }
 
 std::vector<Term> servers_with(const AskMessages& ask, std::initializer_list<const char*> kinds) {
@@ -46,22 +47,22 @@ std::vector<Term> servers_with(const AskMessages& ask, std::initializer_list<con
   return ids;
 }
 
-void print_dead_and_overdue(const AskMessages& ask, std::ostream& out) {
+void print_dead_and_overdue(const AskMessages& ask) {
   for (const Term& id : servers_with(ask, {"dead", "overdue"})) {
     const Term entries = ask(tuple(atom("list"), id))[1];
     for (const Term& entry : entries.elements())
-      if (entry.at("kind").is_atom("dead") || is_overdue_entry(entry)) print_message(entry, out);
+      if (entry.at("kind").is_atom("dead") || is_overdue_entry(entry)) print_message(entry);
   }
 }
 
 // A server for which it fails does not keep the others from their turn.
-void change_all_dead(const AskMessages& ask, const char* verb, std::ostream& errors) {
+void change_all_dead(const AskMessages& ask, const char* verb) {
   std::size_t failures = 0;
   for (const Term& id : servers_with(ask, {"dead"})) {
     try {
       ask(tuple(atom(verb), id));
     } catch (const admin::Refusal& refusal) {
-      errors << to_text(id, 300) << ": " << refusal.why << '\n';
+      std::cerr << to_text(id, 300) << ": " << refusal.why << '\n';
       ++failures;
     }
   }
@@ -79,28 +80,23 @@ const char* bulk_change_of(const MessageOptions& options) {
 
 }  // namespace
 
-ExitStatus messages_command(const MessageOptions& options, std::ostream& out,
-                            std::ostream& errors) {
-  const auto run = [&] {
-    const Term supervisor = admin::supervisor_named(options.supervisor);
-    EiClient client = admin::client_for(options.node, supervisor);
-    const char* const bulk = bulk_change_of(options);
-    AdminOptions node = options.node;
-    if (bulk != nullptr || options.retry || options.drop) node.timeout += kMessageChangeTakes;
-    const AskMessages ask = [&](const Term& request) {
-      return admin::ask_node(client, node, "store", {tuple(atom("messages"), supervisor, request)});
-    };
-    if (!options.id)
-      return bulk != nullptr ? change_all_dead(ask, bulk, errors)
-                             : print_dead_and_overdue(ask, out);
-    const Term id = admin::existing_id(client, options.node, supervisor, *options.id).id;
-    if (bulk != nullptr) return void(ask(tuple(atom(bulk), id)));
-    if (options.retry) return void(ask(tuple(atom("retry"), id, integer(*options.retry))));
-    if (options.drop) return void(ask(tuple(atom("drop"), id, integer(*options.drop))));
-    const Term entries = ask(tuple(atom("list"), id))[1];
-    for (const Term& entry : entries.elements()) print_message(entry, out);
+void messages_command(const MessageOptions& options) {
+  const Term supervisor = admin::supervisor_named(options.supervisor);
+  AdminClient client(options.node, supervisor);
+  const char* const bulk = bulk_change_of(options);
+  auto timeout = options.node.timeout;
+  if (bulk != nullptr || options.retry || options.drop) timeout += kMessageChangeTakes;
+  const AskMessages ask = [&](const Term& request) {
+    return client.ask("store", {tuple(atom("messages"), supervisor, request)}, timeout);
   };
-  return admin::run_command("messages", errors, run);
+  if (!options.id)
+    return bulk != nullptr ? change_all_dead(ask, bulk) : print_dead_and_overdue(ask);
+  const Term id = client.existing_id(supervisor, *options.id).id;
+  if (bulk != nullptr) return void(ask(tuple(atom(bulk), id)));
+  if (options.retry) return void(ask(tuple(atom("retry"), id, integer(*options.retry))));
+  if (options.drop) return void(ask(tuple(atom("drop"), id, integer(*options.drop))));
+  const Term entries = ask(tuple(atom("list"), id))[1];
+  for (const Term& entry : entries.elements()) print_message(entry);
 }
 
 }  // namespace supervisorring

@@ -2,11 +2,10 @@
 #pragma once
 
 #include <cstdint>
-#include <iosfwd>
 #include <optional>
 #include <string>
 
-#include "program/cli/admin_commands.h"
+#include "program/cli/admin_client.h"
 
 namespace supervisorring {
 
@@ -18,6 +17,6 @@ struct MessageOptions {
   bool retry_dead = false, drop_dead = false, drop_all = false;
 };
 
-ExitStatus messages_command(const MessageOptions&, std::ostream& out, std::ostream& errors);
+void messages_command(const MessageOptions&);
 
 }  // namespace supervisorring

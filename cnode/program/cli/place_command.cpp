@@ -1,8 +1,7 @@
 #include "program/cli/place_command.h"
 
-#include <istream>
+#include <iostream>
 #include <optional>
-#include <ostream>
 #include <utility>
 #include <vector>
 
@@ -10,6 +9,7 @@
 #include "cluster/member/supervisor_definition.h"
 #include "otp/term/typed_id.h"
 #include "otp/util/typed_text.h"
+#include "program/cli/admin_client.h"
 #include "program/net/node_name.h"
 
 namespace supervisorring {
@@ -54,20 +54,13 @@ Line read_line(std::istream& in, std::string& line) {
 
 }  // namespace
 
-ExitStatus place(const PlaceOptions& options, std::istream& in, std::ostream& out,
-                 std::ostream& errors) {
+ExitStatus place(const PlaceOptions& options) {
   const auto members = parse_members(options.members);
-  if (!members) {
-    errors << "ringnode place: --members: " << members.error() << '\n';
-    return ExitStatus::usage;
-  }
+  if (!members) throw admin::Refusal{ExitStatus::usage, "--members: " + members.error()};
   std::optional<Term> supervisor;
   if (!options.supervisor.empty()) {
     const auto name = parse_name(options.supervisor);
-    if (!name) {
-      errors << "ringnode place: --supervisor: " << name.error() << '\n';
-      return ExitStatus::usage;
-    }
+    if (!name) throw admin::Refusal{ExitStatus::usage, "--supervisor: " + name.error()};
     supervisor = *name;
   }
   const auto ring = Ring::make(*members);
@@ -76,26 +69,26 @@ ExitStatus place(const PlaceOptions& options, std::istream& in, std::ostream& ou
   std::string line;
   bool told_of_ambiguity = false;
   for (std::size_t number = 1;; ++number) {
-    const Line kind = read_line(in, line);
+    const Line kind = read_line(std::cin, line);
     if (kind == Line::end) break;
     if (number == 1 && line.starts_with(kByteOrderMark)) line.erase(0, kByteOrderMark.size());
     const IdReadings id = read_id_both_ways(line);
     if (id.elixir && !id.erlang) line = to_text(*id.elixir);
     if (id.is_ambiguous() && !std::exchange(told_of_ambiguity, true))
-      errors << "ringnode place: line " << number << ": " << line.substr(0, 200)
-             << " is read as Erlang. If you mean Elixir's, write " << to_text(*id.elixir, 200)
-             << '\n';
+      std::cerr << "ringnode place: line " << number << ": " << line.substr(0, 200)
+                << " is read as Erlang. If you mean Elixir's, write " << to_text(*id.elixir, 200)
+                << '\n';
     if (line.find_first_not_of(" \t") == std::string::npos && kind == Line::text) continue;
     const auto placed = kind == Line::too_long ? Result<std::string>(Error{"longer than 1 MiB"})
                                                : place_line(*ring, format, supervisor, line);
     if (placed) {
-      out << *placed << '\n';
+      std::cout << *placed << '\n';
     } else {
-      errors << "ringnode place: line " << number << ": " << placed.error() << '\n';
+      std::cerr << "ringnode place: line " << number << ": " << placed.error() << '\n';
       status = ExitStatus::bad_input;
     }
   }
-  out.flush();
+  std::cout.flush();
   return status;
 }
 

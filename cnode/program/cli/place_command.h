@@ -2,10 +2,9 @@
 //
 // Reads one term a line, or 0x and the hex of its external form. Writes `owner<TAB>term`.
 // With a supervisor, the term is the id of one of its children; without, it is the key itself. A
-// line that is no term is reported on `errors`, and the result is then ExitStatus::bad_input.
+// line that is no term is reported on stderr, and the result is then ExitStatus::bad_input.
 #pragma once
 
-#include <iosfwd>
 #include <string>
 
 #include "supervisorring/exit_status.h"
@@ -18,6 +17,6 @@ struct PlaceOptions {
   std::string supervisor;  // Erlang text; empty: none
 };
 
-ExitStatus place(const PlaceOptions&, std::istream& in, std::ostream& out, std::ostream& errors);
+ExitStatus place(const PlaceOptions&);
 
 }  // namespace supervisorring

@@ -46,9 +46,7 @@ Rename::Rename(Term from, Term to, StoreClient& store, RestoreIndex& index)
 // ---- renaming a record -----------------------------------------------------------------------
 
 std::optional<Term> Rename::apply(const Term& record) const {
-  Result<BackupRecord> read = read_backup_record(record);
-  if (!read) throw admin::Refusal{ExitStatus::bad_input, read.error()};
-  BackupRecord renamed = std::move(read).value();
+  BackupRecord renamed = admin::value_or_refuse(ExitStatus::bad_input, read_backup_record(record));
 
   // Other supervisors are looked at too, since they may have a message for the old name.
   for (store::SideRow& row : renamed.side_rows) rename_in_row(renamed.child, row);

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <functional>
-#include <ostream>
+#include <iostream>
 #include <unordered_set>
 #include <vector>
 
@@ -23,8 +23,7 @@ constexpr std::size_t kErasedAtOnce = 500;
 
 template <class T>
 T readable(Result<T> result) {
-  if (!result) throw admin::Refusal{ExitStatus::bad_input, result.error()};
-  return std::move(result).value();
+  return admin::value_or_refuse(ExitStatus::bad_input, std::move(result));
 }
 
 Term child_of_record(const Term& name) {
@@ -45,12 +44,10 @@ std::optional<Error> check_backup_header(const InputFile& file) {
 
 class Restore {
  public:
-  Restore(const RestoreOptions& options, std::ostream& out, std::ostream& errors)
+  explicit Restore(const RestoreOptions& options)
       : options_(options),
-        out_(out),
-        errors_(errors),
         file_(readable(open_rereadable(options.path, check_backup_header))),
-        store_(options.node, out) {}
+        store_(options.node, std::cout) {}
 
   void run();
 
@@ -78,7 +75,6 @@ class Restore {
   std::string change_store();
 
   const RestoreOptions& options_;
-  std::ostream &out_, &errors_;
   const InputFile file_;
   StoreClient store_;
   std::optional<Term> supervisor_;  // In a rename, this is the new name.
@@ -139,7 +135,7 @@ std::int64_t Restore::read_file() {
                              " has the imported states of one supervisor, so --exact would remove "
                              "the data of all others: name that supervisor after the file"};
   if (options_.id) choose_id(ids_in_file);
-  warn_of_backup_kind(file_.name, reader.kind(), errors_);
+  warn_of_backup_kind(file_.name, reader.kind());
   return reader.epoch();
 }
 
@@ -152,8 +148,8 @@ void Restore::choose_id(const std::unordered_set<Term>& in_file) {
 
 std::size_t Restore::import_records(const std::function<bool(const Term&)>& takes) {
   std::size_t position = 0, skipped = 0;
-  const auto name_skipped = [this](const Term& record) {
-    if (!is_child_record(record)) out_ << "skipped " << describe_skipped(record[1]) << '\n';
+  const auto name_skipped = [](const Term& record) {
+    if (!is_child_record(record)) std::cout << "skipped " << describe_skipped(record[1]) << '\n';
   };
   const auto send = [&](std::vector<Term> records) {
     if (!records.empty())
@@ -208,8 +204,7 @@ std::string Restore::remove_surplus() {
   };
   index_.visit_surplus([&](const Term& name) {
     const Term& key = name[1];
-    if (name[0].is_atom("child"))
-      remove_stored_child(store_.connection(), options_.node, key[0], key[1]);
+    if (name[0].is_atom("child")) remove_stored_child(store_.connection(), key[0], key[1]);
     else if (!goes_with_child(name)) keys.push_back(key);
     if (keys.size() == kErasedAtOnce) erase();
   });
@@ -276,22 +271,20 @@ void Restore::run() {
     throw;
   }
   const Term started = store_.poll(tuple(atom("restore"), atom("start")), store_.patience());
-  if (started.is_tagged("wait", 2)) errors_ << "warning: " << started[1].bytes() << '\n';
-  out_ << report << '\n';
-  if (options_.paused) out_ << "timers and messages are paused until ringnode resume\n";
+  if (started.is_tagged("wait", 2)) std::cerr << "warning: " << started[1].bytes() << '\n';
+  std::cout << report << '\n';
+  if (options_.paused) std::cout << "timers and messages are paused until ringnode resume\n";
 }
 
 }  // namespace
 
-ExitStatus restore(const RestoreOptions& options, std::ostream& out, std::ostream& errors) {
-  return admin::run_command("restore", errors, [&] {
-    try {
-      Restore(options, out, errors).run();
-    } catch (const store::DiskError& error) {
-      throw admin::Refusal{ExitStatus::data_dir,
-                           error.text + ". Make room, and run the restore again"};
-    }
-  });
+void restore(const RestoreOptions& options) {
+  try {
+    Restore(options).run();
+  } catch (const store::DiskError& error) {
+    throw admin::Refusal{ExitStatus::data_dir,
+                         error.text + ". Make room, and run the restore again"};
+  }
 }
 
 }  // namespace supervisorring

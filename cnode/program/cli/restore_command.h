@@ -19,11 +19,10 @@
 // Other servers do not wait while the rows of one are restored.
 #pragma once
 
-#include <iosfwd>
 #include <optional>
 #include <string>
 
-#include "program/cli/admin_commands.h"
+#include "program/cli/admin_client.h"
 
 namespace supervisorring {
 
@@ -38,6 +37,6 @@ struct RestoreOptions {
 };
 
 // Checks the whole file before it changes anything.
-ExitStatus restore(const RestoreOptions&, std::ostream& out, std::ostream& errors);
+void restore(const RestoreOptions&);
 
 }  // namespace supervisorring

@@ -11,16 +11,12 @@
 
 #include "cluster/member/supervisor_definition.h"
 #include "otp/util/file_descriptor.h"
+#include "program/cli/admin_client.h"
 #include "program/files/typed_values.h"
 #include "program/system/system.h"
 
 namespace supervisorring {
 namespace {
-
-ExitStatus refuse(ExitStatus status, const std::string& why) {
-  std::cerr << "ringnode run: " << why << '\n';
-  return status;
-}
 
 // 3/5: three within five seconds.
 bool read_top_intensity(const std::string& text, CNodeOptions& node) {
@@ -69,22 +65,20 @@ void tell_systemd_ready() {
 ExitStatus run(RunOptions options) {
   std::vector<SupervisorDefinition> sources;
   for (const std::string& text : each_supervisor(options.supervisors)) {
-    auto source = parse_supervisor_option(text);
-    if (!source) return refuse(ExitStatus::usage, source.error());
+    auto source = admin::value_or_refuse(ExitStatus::usage, parse_supervisor_option(text));
     for (const SupervisorDefinition& other : sources)
-      if (other.name == source->name)
-        return refuse(ExitStatus::usage,
-                      "--supervisor " + to_text(source->name) + " is given twice");
-    sources.push_back(std::move(*source));
+      if (other.name == source.name)
+        throw admin::Refusal{ExitStatus::usage,
+                             "--supervisor " + to_text(source.name) + " is given twice"};
+    sources.push_back(std::move(source));
   }
   options.top_intensity = typed_word(options.top_intensity);
   if (!options.top_intensity.empty() && !read_top_intensity(options.top_intensity, options.node))
-    return refuse(ExitStatus::usage, "--top-intensity " + options.top_intensity +
-                                         ": expected RESTARTS/SECONDS, as 3/5, or never");
+    throw admin::Refusal{ExitStatus::usage, "--top-intensity " + options.top_intensity +
+                                                ": expected RESTARTS/SECONDS, as 3/5, or never"};
   CNode node(std::move(options.node));
   for (const std::string& path : options.workers)
-    if (const auto loaded = node.load_workers(path); !loaded)
-      return refuse(ExitStatus::workers, loaded.error());
+    admin::value_or_refuse(ExitStatus::workers, node.load_workers(path));
   for (const SupervisorDefinition& source : sources) {
     const auto& remote = std::get<RemoteDefinition>(source.source);
     node.supervisor_from(source.name, remote.module, remote.node, remote.argument);

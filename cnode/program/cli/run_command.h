@@ -16,7 +16,7 @@ struct RunOptions {
   std::string top_intensity;             // RESTARTS/SECONDS or never; empty: the default
 };
 
-// Blocks until the node has ended. A refusal is one line on stderr.
+// Blocks until the node has ended. Throws admin::Refusal for a flag that is wrong.
 ExitStatus run(RunOptions);
 
 }  // namespace supervisorring

@@ -2,13 +2,12 @@
 
 #include <chrono>
 #include <functional>
+#include <iostream>
 #include <map>
-#include <ostream>
 #include <thread>
 
 #include "api/data/stored_state.h"
 #include "otp/term/native_record.h"
-#include "program/cli/admin_client.h"
 #include "program/cli/command_files.h"
 #include "program/cli/export_json.h"
 #include "program/cli/store_client.h"
@@ -29,12 +28,12 @@ constexpr std::int64_t kRowBytesOfPage = 256 << 10;
 // node has closed the connection while the reader of a pipe has kept this command waiting.
 void for_each_stored(const AdminOptions& options, const char* function, const Term& supervisor,
                      const std::function<void(const Term&)>& visit) {
-  EiClient client = admin::client_for(options, supervisor);
+  AdminClient client(options, supervisor);
   const auto read_page = [&](const Term& cursor) {
     for (int attempt = 1;; ++attempt) {
       try {
-        if (attempt > 1) client = admin::client_for(options, supervisor);
-        return admin::ask_node(client, options, function, {supervisor, cursor});
+        if (attempt > 1) client = AdminClient(options, supervisor);
+        return client.ask(function, {supervisor, cursor});
       } catch (const admin::Refusal& refusal) {
         if (cursor.is_atom("start") || refusal.status != ExitStatus::no_answer ||
             attempt == kAttemptsForPage)
@@ -87,7 +86,7 @@ std::string json_line(const Term& id, const StoredState& saved, const std::strin
 Term read_with_rows(const AdminOptions& options, const Term& supervisor, const Term& id,
                     const StoredState& saved) {
   std::ostream no_progress(nullptr);
-  return StoreClient(options, no_progress, admin::client_for(options, supervisor))
+  return StoreClient(AdminClient(options, supervisor), no_progress)
       .read_with_rows(supervisor, id, saved.row_bytes > kRowBytesOfPage);
 }
 
@@ -114,99 +113,87 @@ Result<std::string> export_line(const AdminOptions& options, const Term& supervi
 }
 
 // `side_rows` counts the records that are stored beside the state, such as timers and messages.
-void print_saved(BytesView bytes, std::size_t side_rows, std::ostream& out) {
-  out << "bytes     " << bytes.size() << "\nside rows " << side_rows << '\n';
+void print_saved(BytesView bytes, std::size_t side_rows) {
+  std::cout << "bytes     " << bytes.size() << "\nside rows " << side_rows << '\n';
   const Result<Term> state = decode_whole(bytes);
   const auto record = state ? ServerRecord::from(*state) : std::nullopt;
-  if (!state) out << "state     cannot be printed: " << state.error() << '\n';
-  else if (!record) out << "state     " << to_text_with_records(*state, kShownTermBytes) << '\n';
+  if (!state) std::cout << "state     cannot be printed: " << state.error() << '\n';
+  else if (!record)
+    std::cout << "state     " << to_text_with_records(*state, kShownTermBytes) << '\n';
   else
-    out << "version   " << to_text(record->version()) << "\nstate     "
-        << to_text_with_records(record->state(), kShownTermBytes) << '\n';
-  if (record && record->own_row_bytes() > 0) out << "row bytes " << record->own_row_bytes() << '\n';
+    std::cout << "version   " << to_text(record->version()) << "\nstate     "
+              << to_text_with_records(record->state(), kShownTermBytes) << '\n';
+  if (record && record->own_row_bytes() > 0)
+    std::cout << "row bytes " << record->own_row_bytes() << '\n';
 }
 
-void print_row_counts(const std::vector<store::SideRow>& side_rows, std::ostream& out) {
+void print_row_counts(const std::vector<store::SideRow>& side_rows) {
   std::map<std::string, std::size_t> counts;
   for (const store::SideRow& side_row : side_rows)
     if (const auto key = row_format::key_in(side_row.name)) ++counts[to_text(key->collection)];
 
   for (const auto& [collection, count] : counts)
-    out << "rows      " << count << " in " << collection << '\n';
+    std::cout << "rows      " << count << " in " << collection << '\n';
 }
 
 // The state has been printed by now, so the command succeeds even if the rows cannot be read.
 void print_rows(const AdminOptions& options, const Term& supervisor, const Term& id,
-                const Term& record, std::ostream& out) {
+                const Term& record) {
   const auto saved = stored_state_in(record);
   if (!saved || !*saved || (*saved)->row_bytes == 0) return;
 
   try {
     const Term whole = read_with_rows(options, supervisor, id, **saved);
-    if (!whole.is_nil()) print_row_counts(side_rows_in(whole[1]).value(), out);
+    if (!whole.is_nil()) print_row_counts(side_rows_in(whole[1]).value());
   } catch (const admin::Refusal& refusal) {
-    out << "rows      cannot be counted: " << refusal.why << '\n';
+    std::cout << "rows      cannot be counted: " << refusal.why << '\n';
   }
 }
 
 }  // namespace
 
-ExitStatus list_states(const AdminOptions& options, const std::string& supervisor,
-                       std::ostream& out, std::ostream& errors) {
-  const auto print = [&] {
-    for_each_stored(options, "stored_page", admin::supervisor_named(supervisor),
-                    [&](const Term& id) {
-                      if (!(out << to_text(id, kShownTermBytes) << '\n'))
-                        throw admin::Refusal{ExitStatus::data_dir, "cannot write standard output"};
-                    });
-  };
-  return admin::run_command("list", errors, print);
-}
-
-ExitStatus show_state(const AdminOptions& options, const std::string& supervisor,
-                      const std::string& id, std::ostream& out, std::ostream& errors) {
-  const auto print = [&] {
-    const Term name = admin::supervisor_named(supervisor);
-    EiClient client = admin::client_for(options);
-    const auto [term, presence] = admin::existing_id(client, options, name, id);
-    const Term pid = presence == admin::Presence::unowned
-                         ? Term()
-                         : admin::ask_node(client, options, "whereis", {name, term});
-    const Term saved =
-        admin::ask_node(client, options, "store", {tuple(atom("read"), name, term)})[1];
-    if (saved.is_nil() || is_record_without_state(saved[0]))
-      throw admin::Refusal{ExitStatus::usage,
-                           "child " + to_text(term, 200) + " has no saved state"};
-    out << "id        " << to_text(term, kShownTermBytes) << "\nactive    "
-        << (pid.is_pid() ? "on " + to_text(pid.node()) : "no") << '\n';
-    print_saved(saved[0].bytes(), saved[1].size(), out);
-    print_rows(options, name, term, saved[0], out);
-  };
-  return admin::run_command("show", errors, print);
-}
-
-ExitStatus export_states(const AdminOptions& options, const std::string& supervisor,
-                         const std::string& path, std::ostream& out, std::ostream& errors) {
-  return admin::run_command("export", errors, [&] {
-    const Term name = admin::supervisor_named(supervisor);
-    OutputFile file(path);
-    std::size_t states = 0, skipped = 0;
-    for_each_stored(options, "states_page", name, [&](const Term& entry) {
-      const Result<std::string> line = export_line(options, name, entry);
-      if (!line) {
-        errors << to_text(entry[0], 300) << ": " << line.error() << '\n';
-        ++skipped;
-      } else if (!line->empty()) {
-        file.write(*line);
-        ++states;
-      }
-    });
-    file.finish();
-    if (skipped > 0)
-      throw admin::Refusal{ExitStatus::bad_input, "states that cannot be read and are missing: " +
-                                                      std::to_string(skipped)};
-    if (!file.is_standard_output()) out << file.name() << " has " << states << " states\n";
+void list_states(const AdminOptions& options, const std::string& supervisor) {
+  for_each_stored(options, "stored_page", admin::supervisor_named(supervisor), [&](const Term& id) {
+    if (!(std::cout << to_text(id, kShownTermBytes) << '\n'))
+      throw admin::Refusal{ExitStatus::data_dir, "cannot write standard output"};
   });
+}
+
+void show_state(const AdminOptions& options, const std::string& supervisor, const std::string& id) {
+  const Term name = admin::supervisor_named(supervisor);
+  AdminClient client(options);
+  const auto [term, presence] = client.existing_id(name, id);
+  const Term pid =
+      presence == admin::Presence::unowned ? Term() : client.ask("whereis", {name, term});
+  const Term saved = client.ask("store", {tuple(atom("read"), name, term)})[1];
+  if (saved.is_nil() || is_record_without_state(saved[0]))
+    throw admin::Refusal{ExitStatus::usage, "child " + to_text(term, 200) + " has no saved state"};
+  std::cout << "id        " << to_text(term, kShownTermBytes) << "\nactive    "
+            << (pid.is_pid() ? "on " + to_text(pid.node()) : "no") << '\n';
+  print_saved(saved[0].bytes(), saved[1].size());
+  print_rows(options, name, term, saved[0]);
+}
+
+void export_states(const AdminOptions& options, const std::string& supervisor,
+                   const std::string& path) {
+  const Term name = admin::supervisor_named(supervisor);
+  OutputFile file(path);
+  std::size_t states = 0, skipped = 0;
+  for_each_stored(options, "states_page", name, [&](const Term& entry) {
+    const Result<std::string> line = export_line(options, name, entry);
+    if (!line) {
+      std::cerr << to_text(entry[0], 300) << ": " << line.error() << '\n';
+      ++skipped;
+    } else if (!line->empty()) {
+      file.write(*line);
+      ++states;
+    }
+  });
+  file.finish();
+  if (skipped > 0)
+    throw admin::Refusal{ExitStatus::bad_input,
+                         "states that cannot be read and are missing: " + std::to_string(skipped)};
+  if (!file.is_standard_output()) std::cout << file.name() << " has " << states << " states\n";
 }
 
 }  // namespace supervisorring

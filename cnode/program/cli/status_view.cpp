@@ -5,7 +5,6 @@
 #include <cctype>
 #include <cmath>
 #include <cstdio>
-#include <span>
 
 #include "api/health/health.h"
 #include "api/health/phrases.h"
@@ -16,21 +15,6 @@ namespace supervisorring {
 namespace {
 
 constexpr std::size_t kBar = 24;  // characters for a whole ring
-
-bool is_true(const Term& map, std::string_view key) {
-  const Term* value = field(map, key);
-  return value != nullptr && value->is_atom("true");
-}
-
-std::span<const Term> list_of(const Term& map, std::string_view key) {
-  const Term* value = field(map, key);
-  return value != nullptr && value->is_list() ? value->elements() : std::span<const Term>{};
-}
-
-std::int64_t number_of(const Term& map, std::string_view key) {
-  const Term* value = field(map, key);
-  return value == nullptr ? 0 : value->as_int64().value_or(0);
-}
 
 std::string pad(std::string text, std::size_t width) {
   if (text.size() < width) text.append(width - text.size(), ' ');

@@ -15,15 +15,13 @@ constexpr std::int64_t kViewsAfterBackup = 65'536;
 
 }  // namespace
 
-EiClient& StoreClient::connection() {
-  if (!client_) client_.emplace(admin::client_for(options_));
+AdminClient& StoreClient::connection() {
+  if (!client_) client_.emplace(options_);
   return *client_;
 }
 
 Term StoreClient::ask(const Term& request, std::chrono::milliseconds timeout) {
-  AdminOptions options = options_;
-  options.timeout = timeout;
-  return admin::ask_node(connection(), options, "store", {request});
+  return connection().ask("store", {request}, timeout);
 }
 
 Term StoreClient::poll(const Term& request, std::chrono::milliseconds within) {
@@ -50,13 +48,12 @@ Term StoreClient::ask_to_import(const Term& request) {
 }
 
 Term StoreClient::import_in_pieces(const Term& record, bool overwrites) {
-  Result<BackupRecord> state = read_backup_record(record);
-  if (!state) throw admin::Refusal{ExitStatus::bad_input, state.error()};
-  const std::vector<store::RowsPage> pages = split_rows(*state);
+  BackupRecord state = admin::value_or_refuse(ExitStatus::bad_input, read_backup_record(record));
+  const std::vector<store::RowsPage> pages = split_rows(state);
 
   std::random_device random;
   const Term id = integer(std::uniform_int_distribution<std::int64_t>()(random));
-  Term answer = ask(tuple(atom("begin_import"), id, to_term(*state), Term::boolean(overwrites)));
+  Term answer = ask(tuple(atom("begin_import"), id, to_term(state), Term::boolean(overwrites)));
   for (const store::RowsPage& page : pages)
     if (answer.is_atom("ok"))
       answer = ask_to_import(tuple(atom("import_rows"), id, rows_piece(page)));
@@ -134,15 +131,12 @@ Term StoreClient::export_pages(Term cursor, const std::function<void(const Term&
 
 // A member that cannot open a snapshot now may still read the state in one piece.
 Term StoreClient::read_with_rows(const Term& supervisor, const Term& id, bool are_many) {
-  const auto opened = are_many
-                          ? connection().rpc("supervisorring", "store",
-                                             {tuple(atom("snapshot"), supervisor, id)}, patience())
-                          : Term();
-  if (!opened) throw admin::Refusal{ExitStatus::no_answer, opened.error()};
-  if (!opened->is_tagged("ok", 2)) return ask(tuple(atom("read_with_rows"), supervisor, id))[1];
+  const Term snapshot = tuple(atom("snapshot"), supervisor, id);
+  const Term opened = are_many ? connection().request("store", {snapshot}, patience()) : Term();
+  if (!opened.is_tagged("ok", 2)) return ask(tuple(atom("read_with_rows"), supervisor, id))[1];
 
   Term saved;
-  export_pages((*opened)[1], [&](const Term& records) {
+  export_pages(opened[1], [&](const Term& records) {
     const Term& record = records.elements().front();
     const Term &bytes = record[2], &side_rows = record[3];
     saved = tuple(bytes, side_rows);

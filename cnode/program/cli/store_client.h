@@ -16,10 +16,12 @@ namespace supervisorring {
 
 class StoreClient {
  public:
-  StoreClient(const AdminOptions& options, std::ostream& out, std::optional<EiClient> client = {})
-      : options_(options), out_(out), client_(std::move(client)) {}
+  // It connects at the first request. `out` gets the lines about progress.
+  StoreClient(AdminOptions options, std::ostream& out) : options_(std::move(options)), out_(out) {}
+  StoreClient(AdminClient client, std::ostream& out)
+      : options_(client.options()), out_(out), client_(std::move(client)) {}
 
-  EiClient& connection();
+  AdminClient& connection();
   // After a timeout, this keeps the late answer from passing for that of the next request.
   void disconnect() { client_.reset(); }
   Term ask(const Term& request) { return ask(request, patience()); }
@@ -55,9 +57,9 @@ class StoreClient {
   // Returns ok, skipped or {wait, Text}.
   Term import_in_pieces(const Term& record, bool overwrites);
 
-  const AdminOptions& options_;
+  const AdminOptions options_;
   std::ostream& out_;
-  std::optional<EiClient> client_;
+  std::optional<AdminClient> client_;
   Clock::time_point next_line_ = Clock::now() + kProgressInterval;
 };
 

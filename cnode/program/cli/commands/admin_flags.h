@@ -32,10 +32,10 @@ struct NodeOnly {
 };
 
 // Defines a command that has no flag of its own.
-template <ExitStatus (*kWork)(const AdminOptions&, std::ostream&, std::ostream&)>
+template <auto kWork>
 Action add_plain(CLI::App& command) {
   const auto options = with_admin_flags<NodeOnly>(command);
-  return [options] { return kWork(options->node, std::cout, std::cerr); };
+  return [options] { return kWork(options->node); };
 }
 
 inline CLI::Option* add_term_flag(CLI::App& command, bool& as_term) {

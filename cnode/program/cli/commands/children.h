@@ -17,17 +17,14 @@ inline Action add_list(CLI::App& command) {
   const auto options = with_admin_flags<Options>(command);
   add_supervisor(command, options->supervisor);
 
-  return
-      [options] { return list_states(options->node, options->supervisor, std::cout, std::cerr); };
+  return [options] { list_states(options->node, options->supervisor); };
 }
 
 inline Action add_show(CLI::App& command) {
   const auto options = with_admin_flags<OneChild>(command);
   add_child_arguments(command, *options);
 
-  return [options] {
-    return show_state(options->node, options->supervisor, options->id, std::cout, std::cerr);
-  };
+  return [options] { show_state(options->node, options->supervisor, options->id); };
 }
 
 inline Action add_export(CLI::App& command) {
@@ -39,9 +36,7 @@ inline Action add_export(CLI::App& command) {
   add_supervisor(command, options->supervisor);
   command.add_option("File", options->path, "default: -, which is standard output");
 
-  return [options] {
-    return export_states(options->node, options->supervisor, options->path, std::cout, std::cerr);
-  };
+  return [options] { export_states(options->node, options->supervisor, options->path); };
 }
 
 inline Action add_messages(CLI::App& command) {
@@ -62,19 +57,17 @@ inline Action add_messages(CLI::App& command) {
     for (CLI::Option* const other : changes)
       if (one != other) one->excludes(other);
 
-  return [options] { return messages_command(*options, std::cout, std::cerr); };
+  return [options] { messages_command(*options); };
 }
 
 inline Action add_check(CLI::App& command) {
   const auto options = with_admin_flags<CheckOptions>(command);
-  command
-      .add_option("--workers", options->workers, "shared object with C++ children; may be repeated")
-      ->required()
-      ->take_all()
-      ->allow_extra_args(false);
+  add_repeated(command, "--workers", options->workers,
+               "shared object with C++ children; may be repeated")
+      ->required();
   add_supervisor(command, options->supervisor);
 
-  return [options] { return check_states(*options, std::cout, std::cerr); };
+  return [options] { check_states(*options); };
 }
 
 template <ChildCommand kChange>
@@ -82,10 +75,7 @@ Action add_change(CLI::App& command) {
   const auto options = with_admin_flags<OneChild>(command);
   add_child_arguments(command, *options);
 
-  return [options] {
-    return change_child(options->node, kChange, options->supervisor, options->id, std::cout,
-                        std::cerr);
-  };
+  return [options] { change_child(options->node, kChange, options->supervisor, options->id); };
 }
 
 }  // namespace supervisorring::commands

@@ -7,16 +7,34 @@
 #include <CLI/CLI.hpp>
 
 #include <functional>
-#include <iostream>
 #include <memory>
 #include <string_view>
+#include <type_traits>
 
 #include "supervisorring/exit_status.h"
 
 namespace supervisorring::commands {
 
 // An action owns the variables that its flags are parsed into, and runs after the parsing.
-using Action = std::function<ExitStatus()>;
+// One that returns no status succeeds unless it throws admin::Refusal.
+class Action {
+ public:
+  template <class Work>
+  Action(Work work)
+      : run_([work] {  // NOLINT: implicit by design
+          if constexpr (std::is_void_v<decltype(work())>) {
+            work();
+            return ExitStatus::ok;
+          } else {
+            return work();
+          }
+        }) {}
+
+  ExitStatus operator()() const { return run_(); }
+
+ private:
+  std::function<ExitStatus()> run_;
+};
 
 struct Command {
   const char* name;

@@ -2,7 +2,6 @@
 #pragma once
 
 #include "program/cli/admin_commands.h"
-#include "program/cli/child_commands.h"
 #include "program/cli/commands/admin_flags.h"
 #include "program/cli/place_command.h"
 
@@ -21,7 +20,7 @@ inline Action add_status(CLI::App& command) {
     StatusForm form = StatusForm::text;
     if (options->as_term) form = StatusForm::term;
     if (options->as_json) form = StatusForm::json;
-    return print_status(options->node, form, std::cout, std::cerr);
+    print_status(options->node, form);
   };
 }
 
@@ -33,10 +32,7 @@ inline Action add_explain(CLI::App& command) {
   add_term_flag(command, options->as_term);
   add_child_arguments(command, *options);
 
-  return [options] {
-    return explain(options->node, options->supervisor, options->id, options->as_term, std::cout,
-                   std::cerr);
-  };
+  return [options] { explain(options->node, options->supervisor, options->id, options->as_term); };
 }
 
 inline Action add_plan(CLI::App& command) {
@@ -47,18 +43,11 @@ inline Action add_plan(CLI::App& command) {
   };
   const auto options = with_admin_flags<Options>(command);
   add_term_flag(command, options->as_term);
-  command
-      .add_option("--without", options->without, "an up member that would be gone; may be repeated")
-      ->take_all()
-      ->allow_extra_args(false);
-  command.add_option("--with", options->with, "a node that would come up; may be repeated")
-      ->take_all()
-      ->allow_extra_args(false);
+  add_repeated(command, "--without", options->without,
+               "an up member that would be gone; may be repeated");
+  add_repeated(command, "--with", options->with, "a node that would come up; may be repeated");
 
-  return [options] {
-    return plan(options->node, options->without, options->with, options->as_term, std::cout,
-                std::cerr);
-  };
+  return [options] { plan(options->node, options->without, options->with, options->as_term); };
 }
 
 inline Action add_place(CLI::App& command) {
@@ -72,7 +61,7 @@ inline Action add_place(CLI::App& command) {
   command.add_option("--supervisor", options->supervisor,
                      "terms are ids of this supervisor's children; otherwise whole keys");
 
-  return [options] { return place(*options, std::cin, std::cout, std::cerr); };
+  return [options] { return place(*options); };
 }
 
 }  // namespace supervisorring::commands

@@ -93,14 +93,9 @@ inline void add_store(CLI::App& command, CNodeOptions& options) {
 // Adds the settings that a C node and a port program have in common.
 inline void add_member_flags(CLI::App& command, CNodeOptions& options,
                              std::vector<std::string>& workers) {
-  command
-      .add_option("--join", options.join,
-                  "a member to join, or dns:NAME for DNS discovery; may be repeated")
-      ->take_all()
-      ->allow_extra_args(false);
-  command.add_option("--workers", workers, "shared object with C++ children; may be repeated")
-      ->take_all()
-      ->allow_extra_args(false);
+  add_repeated(command, "--join", options.join,
+               "a member to join, or dns:NAME for DNS discovery; may be repeated");
+  add_repeated(command, "--workers", workers, "shared object with C++ children; may be repeated");
   add_number(command, "--threads", options.threads, 1, 1024,
              "threads for C++ children (default: one for each usable core)");
   add_time(command, "--migrate-timeout", options.migrate_timeout, {"1s", "10m"},

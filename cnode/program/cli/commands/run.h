@@ -22,26 +22,17 @@ inline Action add_run(CLI::App& command) {
                      "for the membership, children and checkpoints (default: data/NAME@HOST)");
   command.add_option("--listen", node.listen,
                      "ADDRESS[:PORT] for other nodes (default: from the name's host; a free port)");
-  command
-      .add_option("--allow", node.allow,
-                  "remote nodes that may connect: NAME@HOST, HOST, NAME@, "
-                  "ADDRESS or NETWORK/BITS; may be repeated (default: all)")
-      ->take_all()
-      ->allow_extra_args(false);
-  command
-      .add_option("--operators", node.operators,
-                  "remote nodes that may request leave, drain, undrain and remove; like --allow "
-                  "(default: all)")
-      ->take_all()
-      ->allow_extra_args(false);
+  add_repeated(command, "--allow", node.allow,
+               "remote nodes that may connect: NAME@HOST, HOST, NAME@, "
+               "ADDRESS or NETWORK/BITS; may be repeated (default: all)");
+  add_repeated(command, "--operators", node.operators,
+               "remote nodes that may request leave, drain, undrain and remove; like --allow "
+               "(default: all)");
   add_tls(command, node.tls);
-  command
-      .add_option(
-          "--supervisor", options->supervisors,
-          "a supervisor of the ring, as its members define it; or [Name=]Module@Node[=Arg]: as "
-          "Module:init(Arg) at Node does; may be repeated")
-      ->take_all()
-      ->allow_extra_args(false);
+  add_repeated(
+      command, "--supervisor", options->supervisors,
+      "a supervisor of the ring, as its members define it; or [Name=]Module@Node[=Arg]: as "
+      "Module:init(Arg) at Node does; may be repeated");
   add_member_flags(command, node, options->workers);
   command
       .add_option("--otp", node.otp,
@@ -74,7 +65,7 @@ inline Action add_workers(CLI::App& command) {
   const auto files = std::make_shared<std::vector<std::string>>();
   command.add_option("File", *files, "a shared library")->required();
 
-  return [files] { return list_classes(*files, std::cout, std::cerr); };
+  return [files] { list_classes(*files); };
 }
 
 inline Action add_port(CLI::App& command) {
@@ -90,7 +81,7 @@ inline Action add_port(CLI::App& command) {
 inline Action add_host(CLI::App& command) {
   const auto libraries = std::make_shared<std::vector<std::string>>();
   const auto log_level = std::make_shared<std::string>("info");
-  command.add_option("--workers", *libraries)->take_all()->allow_extra_args(false);
+  add_repeated(command, "--workers", *libraries);
   command.add_option("--log-level", *log_level);
 
   return [=] { return run_worker_process(*libraries, *log_level); };

@@ -1,8 +1,9 @@
 // The flags of the commands that manage the store.
 #pragma once
 
+#include <iostream>
+
 #include "program/cli/backup_commands.h"
-#include "program/cli/cluster_commands.h"
 #include "program/cli/commands/admin_flags.h"
 #include "program/cli/restore_command.h"
 #include "storage/postgres/schema.h"
@@ -20,7 +21,7 @@ inline Action add_backup(CLI::App& command) {
                   "a file, which is replaced when the backup is whole; a pipe; or -")
       ->required();
 
-  return [options] { return backup(*options, std::cout, std::cerr); };
+  return [options] { backup(*options); };
 }
 
 inline Action add_restore(CLI::App& command) {
@@ -41,7 +42,7 @@ inline Action add_restore(CLI::App& command) {
       ->needs(sup)
       ->excludes(id);
 
-  return [options] { return restore(*options, std::cout, std::cerr); };
+  return [options] { restore(*options); };
 }
 
 inline Action add_displaced(CLI::App& command) {
@@ -52,7 +53,7 @@ inline Action add_displaced(CLI::App& command) {
   CLI::Option* const sup = add_optional(command, "Sup", options->supervisor, "only for one child");
   sup->needs(command.add_option("Id", options->id, "its id, as the list shows it"));
 
-  return [options] { return displaced(*options, std::cout, std::cerr); };
+  return [options] { displaced(*options); };
 }
 
 inline Action add_schema(CLI::App& command) {
@@ -67,10 +68,7 @@ inline Action add_schema(CLI::App& command) {
   command.add_option("--role", options->role, "grant this role what a member needs")
       ->check(is_name);
 
-  return [options] {
-    std::cout << postgres::migration_script(options->schema, options->role);
-    return ExitStatus::ok;
-  };
+  return [options] { std::cout << postgres::migration_script(options->schema, options->role); };
 }
 
 }  // namespace supervisorring::commands

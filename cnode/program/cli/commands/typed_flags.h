@@ -10,6 +10,12 @@ namespace supervisorring {
 
 inline std::string unpadded(const std::string& text) { return std::string(without_padding(text)); }
 
+// Each use of the flag adds one value.
+inline CLI::Option* add_repeated(CLI::App& command, const char* name,
+                                 std::vector<std::string>& target, const char* help = "") {
+  return command.add_option(name, target, help)->take_all()->allow_extra_args(false);
+}
+
 // `read` stores the value, or returns false.
 inline CLI::Option* add_typed(CLI::App& command, const std::string& name, const std::string& help,
                               const std::string& expected,

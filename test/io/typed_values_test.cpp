@@ -10,7 +10,7 @@
 #include "program/files/data_directory.h"
 #include "program/files/default_directory.h"
 #include "program/net/tls_options.h"
-#include "program/runtime/typed_options.h"
+#include "program/runtime/node_program.h"
 #include "supervisorring/external_format.h"
 #include "temporary_directory.h"
 #include "test_paths.h"

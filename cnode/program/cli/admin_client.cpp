@@ -6,7 +6,7 @@
 #include "api/admin/id_readings.h"
 #include "cluster/member/supervisor_definition.h"
 #include "program/files/cookie.h"
-#include "program/net/epmd_port.h"
+#include "program/net/epmd_lookup.h"
 
 namespace supervisorring {
 namespace admin {

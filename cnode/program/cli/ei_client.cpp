@@ -13,7 +13,6 @@
 #include "api/admin/encoded_request.h"
 #include "program/cli/ei_carrier.h"
 #include "program/net/epmd_lookup.h"
-#include "program/net/host_lookup.h"
 #include "program/net/transient_name.h"
 #include "supervisorring/external_format.h"
 

@@ -5,7 +5,6 @@
 // do beyond plain reading they do only as long as it pays.
 #pragma once
 
-#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <memory>

@@ -3,8 +3,6 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
-#include <algorithm>
-
 #include "otp/dist/wire.h"
 #include "program/net/limits.h"
 #include "program/net/tls.h"

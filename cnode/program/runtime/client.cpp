@@ -9,7 +9,7 @@
 #include "api/calls/remote_requests.h"
 #include "program/files/cookie.h"
 #include "program/files/typed_values.h"
-#include "program/net/epmd_port.h"
+#include "program/net/epmd_lookup.h"
 #include "program/net/join_names.h"
 #include "program/net/transient_name.h"
 #include "program/runtime/driver.h"

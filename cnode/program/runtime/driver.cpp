@@ -1,6 +1,5 @@
 #include "program/runtime/driver.h"
 
-#include <algorithm>
 #include <atomic>
 #include <csignal>
 #include <set>

@@ -7,7 +7,6 @@
 #pragma once
 
 #include <mutex>
-#include <vector>
 
 #include "api/rpc/composition.h"
 #include "program/files/data_directory.h"

@@ -8,6 +8,7 @@
 #include <random>
 
 #include "program/files/store_change.h"
+#include "program/files/typed_values.h"
 #include "program/net/asio.h"
 #include "program/net/listen_address.h"
 #include "program/runtime/fault_reporter.h"
@@ -48,6 +49,13 @@ FoundingGround founding_ground(const CompositionConfig& config, const CNodeOptio
   return ground;
 }
 
+std::string typed_address(std::string_view text) {
+  constexpr std::string_view kLocalhost = "localhost";
+  std::string address(typed_text(text));
+  if (address.substr(0, address.find(':')) != kLocalhost) return address;
+  return "127.0.0.1" + address.substr(kLocalhost.size());
+}
+
 }  // namespace
 
 std::uint64_t system_random() {
@@ -58,6 +66,29 @@ std::uint64_t system_random() {
 std::uint32_t creation_beside(std::uint32_t of_beam) {
   const std::uint32_t creation = 0x40000000U | (std::random_device{}() >> 2);
   return creation == of_beam ? creation ^ 0x20000000U : creation;
+}
+
+void normalize_options(CNodeOptions& options) {
+  using Options = CNodeOptions;
+  const Options defaults{};
+  for (const auto text : {&Options::name, &Options::cluster_name, &Options::store})
+    options.*text = std::string(typed_text(options.*text));
+  for (const auto word : {&Options::partitions, &Options::bootstrap, &Options::log_level})
+    options.*word = typed_text(options.*word).empty() ? defaults.*word : typed_word(options.*word);
+
+  if (options.store.empty()) options.store = defaults.store;
+  if (const std::string word = typed_word(options.store); word == "embedded" || word == "memory")
+    options.store = word;
+  if (options.store_schema.empty()) options.store_schema = defaults.store_schema;
+
+  options.join = typed_list(options.join);
+  // A blank value stays an error here, since an empty list would admit everybody.
+  for (std::vector<std::string>* const nodes : {&options.allow, &options.operators})
+    if (auto items = typed_list(*nodes); !items.empty()) *nodes = std::move(items);
+
+  options.listen = typed_address(options.listen);
+  const auto port = typed_number(options.http);
+  options.http = port > 0 ? "127.0.0.1:" + std::to_string(*port) : typed_address(options.http);
 }
 
 std::optional<Error> check_store(const CNodeOptions& options) {
@@ -183,13 +214,8 @@ DatabaseOptions NodeProgram::connect_database(const CNodeOptions& options, const
 }
 
 void NodeProgram::from_database(postgres::Purpose purpose, sql::Event event) {
-  driver_.post([this, purpose, event = std::make_shared<const sql::Event>(std::move(event))] {
-    node_->run(
-        [this, purpose, event](ProcessContext& context) {
-          composition_->from_database(context, purpose, *event);
-        },
-        Driver::now());
-  });
+  on_node([this, purpose, event = std::make_shared<const sql::Event>(std::move(event))](
+              ProcessContext& context) { composition_->from_database(context, purpose, *event); });
 }
 
 Result<bool> NodeProgram::look_up(const std::vector<std::string>& join) {
@@ -225,17 +251,13 @@ Result<bool> NodeProgram::serve_http(const std::string& address) {
   const auto where = parse_listen_address(address);
   if (!where) return Error{"http: " + where.error()};
   const auto ask = [this](const NodeCall& call, const HttpServer::Then& then) {
-    driver_.post([this, call, then] {
-      node_->run(
-          [this, call, then](ProcessContext& context) {
-            const RpcFunction& function = *node_->function(
-                atom("supervisorring"), atom(call.function), call.arguments.size());
-            function(context, call.arguments, [then](const std::variant<Term, RpcError>& answer) {
-              const auto* const failed = std::get_if<RpcError>(&answer);
-              then(failed ? tuple(atom("error"), failed->reason) : std::get<Term>(answer));
-            });
-          },
-          Driver::now());
+    on_node([this, call, then](ProcessContext& context) {
+      const RpcFunction& function =
+          *node_->function(atom("supervisorring"), atom(call.function), call.arguments.size());
+      function(context, call.arguments, [then](const std::variant<Term, RpcError>& answer) {
+        const auto* const failed = std::get_if<RpcError>(&answer);
+        then(failed ? tuple(atom("error"), failed->reason) : std::get<Term>(answer));
+      });
     });
   };
   auto server = HttpServer::start(where->address, where->port, ask);

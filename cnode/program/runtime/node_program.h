@@ -31,6 +31,10 @@ inline KeptMaps kept_maps(const CNodeOptions& options) {
   return options.store == "memory" ? KeptMaps::children : KeptMaps::both;
 }
 
+// Brings the texts among the options into their normal form (program/files/typed_values.h).
+// A blank value becomes the default, and a wrong one is left for the checks. Paths and the schema
+// stay as they are, since data may exist under their literal spelling.
+void normalize_options(CNodeOptions&);
 // No error repeats what may have a password.
 std::optional<Error> check_store(const CNodeOptions&);
 

@@ -9,7 +9,6 @@
 #include "program/runtime/node_program.h"
 #include "program/runtime/port_start.h"
 #include "program/runtime/shared_process.h"
-#include "program/runtime/typed_options.h"
 #include "supervision/port/port_attach.h"
 #include "supervision/port/port_supervision.h"
 #include "supervisorring/version.h"

@@ -11,7 +11,6 @@
 #pragma once
 
 #include <map>
-#include <optional>
 #include <vector>
 
 #include "cluster/views/view.h"

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <ranges>
 #include <tuple>
 
 namespace supervisorring {
@@ -120,10 +121,8 @@ const Fitness& latest_of(const LinkReports& reports) {
 }
 
 NodeSet connected_set(const LinkReports& reports) {
-  NodeSet all;
-  for (const auto& [member, report] : reports) all.insert(all.end(), member);
   SetSearch search(reports);
-  search.visit(all, broken_links(reports));
+  search.visit(std::ranges::to<NodeSet>(std::views::keys(reports)), broken_links(reports));
   return search.best();
 }
 

@@ -5,12 +5,10 @@
 namespace supervisorring {
 
 Term to_term(const DiskMarks& marks) {
-  std::vector<Term> terms;
-  terms.reserve(marks.size());
-  for (const auto& [replica, mark] : marks)
-    terms.push_back(tuple(integer(static_cast<std::int64_t>(replica)), to_term(mark.view),
-                          integer(mark.checkpoints), integer(mark.specs)));
-  return Term::list(std::move(terms));
+  return list_term(marks, [](const auto& each) {
+    const auto& [view, checkpoints, specs] = each.second;
+    return tuple(id_term(each.first), to_term(view), integer(checkpoints), integer(specs));
+  });
 }
 
 DiskMarks read_disk_marks(const Term& term) {
@@ -28,15 +26,11 @@ Bytes write_marks_file(const DiskMarks& marks) {
 }
 
 Result<DiskMarks> read_marks_file(const Bytes& content) {
-  const Result<Term> term = decode_whole(content);
-  if (!term) return Error{term.error()};
-  try {
-    if (!term->is_tagged("supervisorring_marks", 3) || (*term)[1] != integer(1))
+  return read_term_file<DiskMarks>(content, [](const Term& term) {
+    if (!term.is_tagged("supervisorring_marks", 3) || term[1] != integer(1))
       throw BadTerm("expected {supervisorring_marks, 1, Marks}");
-    return read_disk_marks((*term)[2]);
-  } catch (const BadTerm& error) {
-    return Error{std::string(error.what()) + ", got " + to_text(*term, 200)};
-  }
+    return read_disk_marks(term[2]);
+  });
 }
 
 }  // namespace supervisorring

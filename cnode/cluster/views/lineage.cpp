@@ -12,8 +12,6 @@ namespace {
 
 constexpr const char* kLineageTag = "supervisorring_lineage";
 
-Term id_term(auto id) { return integer(static_cast<std::int64_t>(id)); }
-
 }  // namespace
 
 // If the other has lived on, this one may have come from an obsolete disk or from a member that was
@@ -37,22 +35,13 @@ bool Lineage::supersedes(ClusterId other, const Lineage& theirs, const SignsOfLi
 }
 
 Term to_term(const Lineage& lineage) {
-  std::vector<Term> heirs;
-  heirs.reserve(lineage.heirs.size());
-  for (const auto& [node, replica] : lineage.heirs) heirs.push_back(tuple(node, id_term(replica)));
-
-  std::vector<Term> ancestors;
-  for (const auto& [cluster, known] : lineage.ancestors) {
-    std::vector<Term> voters;
-    voters.reserve(known.voters.size());
-    for (const ReplicaId voter : known.voters) voters.push_back(id_term(voter));
-    ancestors.push_back(
-        tuple(id_term(cluster), to_term(known.view), Term::list(std::move(voters))));
-  }
-
+  const Term ancestors = list_term(lineage.ancestors, [](const auto& each) {
+    const auto& [cluster, known] = each;
+    return tuple(id_term(cluster), to_term(known.view),
+                 list_term(known.voters, id_term<ReplicaId>));
+  });
   return tuple(id_term(lineage.cluster), id_term(lineage.parent), to_term(lineage.first_view),
-               integer(lineage.ring), Term::list(std::move(heirs)),
-               Term::list(std::move(ancestors)));
+               integer(lineage.ring), to_term(lineage.heirs), ancestors);
 }
 
 Lineage read_lineage(const Term& term) {
@@ -60,12 +49,8 @@ Lineage read_lineage(const Term& term) {
   Lineage lineage{.cluster = ClusterId{term[0].to_int64()},
                   .parent = ClusterId{term[1].to_int64()},
                   .first_view = read_view_number(term[2]),
-                  .ring = term[3].to_int64()};
-
-  for (const Term& heir : term[4].elements()) {
-    if (!heir.is_tuple(2) || !heir[0].is_atom()) throw BadTerm("expected {Node, Replica}");
-    lineage.heirs.emplace(heir[0], ReplicaId{heir[1].to_int64()});
-  }
+                  .ring = term[3].to_int64(),
+                  .heirs = read_replicas(term[4])};
 
   for (const Term& ancestor : term[5].elements()) {
     if (!ancestor.is_tuple(3)) throw BadTerm("expected {Cluster, View, Replicas}");
@@ -82,15 +67,11 @@ Bytes write_lineage_file(const Lineage& lineage) {
 }
 
 Result<Lineage> read_lineage_file(const Bytes& content) {
-  const Result<Term> term = decode_whole(content);
-  if (!term) return Error{term.error()};
-  try {
-    if (!term->is_tagged(kLineageTag, 3) || (*term)[1] != integer(1))
+  return read_term_file<Lineage>(content, [](const Term& term) {
+    if (!term.is_tagged(kLineageTag, 3) || term[1] != integer(1))
       throw BadTerm("expected {supervisorring_lineage, 1, Lineage}");
-    return read_lineage((*term)[2]);
-  } catch (const BadTerm& error) {
-    return Error{std::string(error.what()) + ", got " + to_text(*term, 200)};
-  }
+    return read_lineage(term[2]);
+  });
 }
 
 }  // namespace supervisorring

@@ -9,19 +9,17 @@ namespace {
 
 constexpr PartitionPolicy kKeepAll = PartitionPolicy::keep_all, kQuorum = PartitionPolicy::quorum;
 
-bool any_other(const PolicyFacts& facts, bool (*holds)(const PolicyStance&)) {
+bool any_other(const PolicyFacts& facts, const auto& holds) {
   return std::ranges::any_of(std::views::values(facts.others), holds);
 }
 
 bool is_wished(const PolicyFacts& facts, PartitionPolicy policy) {
   return facts.own.setting == policy ||
-         std::ranges::any_of(std::views::values(facts.others),
-                             [policy](const auto& other) { return other.setting == policy; });
+         any_other(facts, [policy](const auto& other) { return other.setting == policy; });
 }
 
 bool another_runs(const PolicyFacts& facts, PartitionPolicy policy) {
-  return std::ranges::any_of(std::views::values(facts.others),
-                             [policy](const auto& other) { return other.policy == policy; });
+  return any_other(facts, [policy](const auto& other) { return other.policy == policy; });
 }
 
 bool is_majority(const PolicyFacts& facts, std::size_t of) {

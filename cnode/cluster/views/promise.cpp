@@ -24,8 +24,8 @@ Term to_term(const Promise& promise) {
                              promise.scope ? tuple(to_term(*promise.scope), weights) : weights,
                              Term::boolean(promise.retires)};
   if (!is_short)
-    elements.push_back(tuple(integer(static_cast<std::int64_t>(promise.replica)),
-                             Term::boolean(promise.is_copy), Term::boolean(promise.stops),
+    elements.push_back(tuple(id_term(promise.replica), Term::boolean(promise.is_copy),
+                             Term::boolean(promise.stops),
                              Term::unsigned_integer(promise.cluster_size),
                              enum_atom(promise.founding, kFoundings), to_term(promise.forced_out)));
   return Term::tuple(std::move(elements));

@@ -1,6 +1,7 @@
 #include "cluster/views/view.h"
 
 #include <algorithm>
+#include <functional>
 #include <ranges>
 
 namespace supervisorring {
@@ -103,41 +104,35 @@ WriteQuorum View::write_quorum() const {
 
 // ---- terms -----------------------------------------------------------------------------------
 
-Term to_term(ViewNumber number) { return integer(static_cast<std::int64_t>(number)); }
-Term to_term(Epoch epoch) { return integer(static_cast<std::int64_t>(epoch)); }
+Term to_term(ViewNumber number) { return id_term(number); }
+Term to_term(Epoch epoch) { return id_term(epoch); }
+Term to_term(const NodeSet& nodes) { return list_term(nodes, std::identity()); }
 
-Term to_term(const NodeSet& nodes) {
-  return Term::list(std::vector<Term>(nodes.begin(), nodes.end()));
+Term to_term(const std::map<Term, ReplicaId, Precedes>& replicas) {
+  return list_term(replicas, [](const auto& it) { return tuple(it.first, id_term(it.second)); });
 }
 
 Term to_term(const Voters& voters) {
   std::vector<Term> elements{integer(voters.ring), to_term(voters.stamp), to_term(voters.current),
                              to_term(voters.previous)};
-  std::vector<Term> replicas;
-  replicas.reserve(voters.replicas.size());
-  for (const auto& [name, replica] : voters.replicas)
-    replicas.push_back(tuple(name, integer(static_cast<std::int64_t>(replica))));
-  if (!replicas.empty())
-    elements.push_back(tuple(Term::list(std::move(replicas)), voters.tie_breaker,
+  if (!voters.replicas.empty())
+    elements.push_back(tuple(to_term(voters.replicas), voters.tie_breaker,
                              voters.previous_tie_breaker,
                              Term::unsigned_integer(voters.cluster_size)));
   return Term::tuple(std::move(elements));
 }
 
 Term to_term(const std::vector<RingWeight>& all) {
-  std::vector<Term> terms;
-  terms.reserve(all.size());
-  for (const RingWeight& weight : all)
-    terms.push_back(tuple(weight.supervisor, integer(weight.count), Term::boolean(weight.runs)));
-  return Term::list(std::move(terms));
+  return list_term(all, [](const RingWeight& weight) {
+    return tuple(weight.supervisor, integer(weight.count), Term::boolean(weight.runs));
+  });
 }
 
 Term to_term(const View& view) {
-  std::vector<Term> members;
-  members.reserve(view.members.size());
-  for (const View::Member& member : view.members)
-    members.push_back(tuple(member.node, to_term(member.since), to_term(member.weights)));
-  return tuple(to_term(view.number), Term::list(std::move(members)), to_term(view.voters));
+  const Term members = list_term(view.members, [](const View::Member& member) {
+    return tuple(member.node, to_term(member.since), to_term(member.weights));
+  });
+  return tuple(to_term(view.number), members, to_term(view.voters));
 }
 
 ViewNumber read_view_number(const Term& term) {
@@ -157,16 +152,22 @@ std::size_t read_cluster_size(const Term& term) {
   return static_cast<std::size_t>(term.to_int64());
 }
 
+std::map<Term, ReplicaId, Precedes> read_replicas(const Term& term) {
+  std::map<Term, ReplicaId, Precedes> replicas;
+  for (const Term& each : term.elements()) {
+    expect_shape(each.is_tuple(2) && each[0].is_atom(), "{Node, Replica}");
+    replicas.emplace(each[0], ReplicaId{each[1].to_int64()});
+  }
+  return replicas;
+}
+
 Voters read_voters(const Term& term) {
   expect_shape(term.is_tuple(4) || (term.is_tuple(5) && term[4].is_tuple(4)),
                "{Ring, Stamp, Voters, Previous, ...}");
   Voters voters{term[0].to_int64(), read_view_number(term[1]), read_nodes(term[2]),
                 read_nodes(term[3])};
   if (term.is_tuple(4)) return voters;
-  for (const Term& each : term[4][0].elements()) {
-    expect_shape(each.is_tuple(2) && each[0].is_atom(), "{Node, Replica}");
-    voters.replicas.emplace(each[0], ReplicaId{each[1].to_int64()});
-  }
+  voters.replicas = read_replicas(term[4][0]);
   voters.tie_breaker = term[4][1];
   voters.previous_tie_breaker = term[4][2];
   voters.cluster_size = read_cluster_size(term[4][3]);

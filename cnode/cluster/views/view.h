@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "cluster/views/epoch.h"
+#include "supervisorring/external_format.h"
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
 
@@ -122,9 +123,20 @@ struct View {
   WriteQuorum write_quorum() const;
 };
 
+inline Term id_term(auto id) { return integer(static_cast<std::int64_t>(id)); }
+
+// Returns the list of what `convert` makes of each item.
+Term list_term(const auto& items, const auto& convert) {
+  std::vector<Term> terms;
+  terms.reserve(items.size());
+  for (const auto& item : items) terms.push_back(convert(item));
+  return Term::list(std::move(terms));
+}
+
 Term to_term(ViewNumber);
 Term to_term(Epoch);
 Term to_term(const NodeSet&);
+Term to_term(const std::map<Term, ReplicaId, Precedes>&);
 Term to_term(const Voters&);
 Term to_term(const std::vector<RingWeight>&);
 Term to_term(const View&);
@@ -134,8 +146,21 @@ ViewNumber read_view_number(const Term&);
 std::size_t read_cluster_size(const Term&);
 NodeSet read_nodes(const Term&);
 SupervisorSet read_supervisor_names(const Term&);
+std::map<Term, ReplicaId, Precedes> read_replicas(const Term&);
 Voters read_voters(const Term&);
 std::vector<RingWeight> read_ring_weights(const Term&);
 View read_view(const Term&);
+
+// Decodes a file that holds one term, and returns what `read` makes of it. That may throw BadTerm.
+template <class Value>
+Result<Value> read_term_file(const Bytes& content, const auto& read) {
+  const Result<Term> term = decode_whole(content);
+  if (!term) return Error{term.error()};
+  try {
+    return read(*term);
+  } catch (const BadTerm& error) {
+    return Error{std::string(error.what()) + ", got " + to_text(*term, 200)};
+  }
+}
 
 }  // namespace supervisorring

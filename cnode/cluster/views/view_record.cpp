@@ -65,21 +65,14 @@ ViewRecord ViewRecord::emptied() const {
 }
 
 Bytes write_view_file(const ViewRecord& record) {
-  const auto number = [](auto id) { return integer(static_cast<std::int64_t>(id)); };
   return external_form(tuple(atom("supervisorring_views"), integer(2), to_term(record.reserved),
                              to_term(record.installed), to_term(record.voters),
-                             number(record.replica), number(record.directory),
-                             number(record.cluster), enum_atom(record.origin, kOrigins)));
+                             id_term(record.replica), id_term(record.directory),
+                             id_term(record.cluster), enum_atom(record.origin, kOrigins)));
 }
 
 Result<ViewRecord> read_view_file(const Bytes& content) {
-  const Result<Term> term = decode_whole(content);
-  if (!term) return Error{term.error()};
-  try {
-    return read_record(*term);
-  } catch (const BadTerm& error) {
-    return Error{std::string(error.what()) + ", got " + to_text(*term, 200)};
-  }
+  return read_term_file<ViewRecord>(content, read_record);
 }
 
 }  // namespace supervisorring

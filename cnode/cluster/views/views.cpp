@@ -588,7 +588,7 @@ ViewScope Views::scope_of(const Proposal& proposal) const {
 // ---- the cluster and its operators -----------------------------------------------------------
 
 Term to_term(const ClusterClaim& claim) {
-  return tuple(integer(static_cast<std::int64_t>(claim.cluster)), enum_atom(claim.stage, kStages),
+  return tuple(id_term(claim.cluster), enum_atom(claim.stage, kStages),
                Term::boolean(claim.is_empty), Term::boolean(claim.has_rival),
                to_term(claim.lineage));
 }

@@ -46,11 +46,9 @@ void ignore_result(ProcessContext&, const StoreResult&) {}
 // ---- the file --------------------------------------------------------------------------------
 
 Bytes write_crash_file(const std::vector<ChildFault>& faults) {
-  std::vector<Term> records;
-  records.reserve(faults.size());
-  for (const ChildFault& fault : faults)
-    records.push_back(tuple(fault_name(fault), fault_value(fault)));
-  return external_form(tuple(atom("crash"), integer(kFaultVersion), Term::list(records)));
+  const Term records = list_term(
+      faults, [](const ChildFault& it) { return tuple(fault_name(it), fault_value(it)); });
+  return external_form(tuple(atom("crash"), integer(kFaultVersion), records));
 }
 
 Result<std::vector<ChildFault>> read_crash_file(const Bytes& content) {

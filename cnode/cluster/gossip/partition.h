@@ -40,11 +40,25 @@ inline std::string_view name_of(PartitionPolicy policy) {
 }
 
 // Returns nullopt for any term but the atoms of name_of().
-std::optional<PartitionPolicy> read_policy(const Term&);
+inline std::optional<PartitionPolicy> read_policy(const Term& term) {
+  for (const auto policy : {PartitionPolicy::keep_all, PartitionPolicy::quorum})
+    if (term.is_atom(name_of(policy))) return policy;
+  return std::nullopt;
+}
 
 // Whether the side that counts `up` is a minority of `nodes`. Both are in ascending order.
-bool in_minority(const std::vector<Term>& nodes, const std::vector<Term>& up);
+inline bool in_minority(const std::vector<Term>& nodes, const std::vector<Term>& up) {
+  const auto is_up = [&](const Term& node) {
+    return std::binary_search(up.begin(), up.end(), node, precedes);
+  };
+  const auto counted = static_cast<std::size_t>(std::count_if(nodes.begin(), nodes.end(), is_up));
+  if (2 * counted != nodes.size()) return 2 * counted < nodes.size();
+  return !nodes.empty() && !is_up(nodes.front());
+}
+
 // {minority, Up, Nodes}: why something is refused there.
-Term minority_term(const std::vector<Term>& nodes, const std::vector<Term>& up);
+inline Term minority_term(const std::vector<Term>& nodes, const std::vector<Term>& up) {
+  return tuple(atom("minority"), Term::list(up), Term::list(nodes));
+}
 
 }  // namespace supervisorring

@@ -1,7 +1,7 @@
 #include "cluster/gossip/ring_message.h"
 
 #include "cluster/gossip/ring_file.h"
-#include "cluster/hash_ring/sha1.h"
+#include "cluster/hash_ring/consistent_hash.h"
 
 namespace supervisorring {
 

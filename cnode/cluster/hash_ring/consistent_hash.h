@@ -38,6 +38,7 @@ HashFormat hash_format_of_otp(int release);
 int otp_of_hash_format(HashFormat format);  // 25 or 26
 
 using Digest = std::array<unsigned char, 20>;  // SHA-1, most significant byte first
+Digest sha1(BytesView bytes);
 
 // Where `key` lies. Maps are hashed in the order of their keys. One of more than 32 keys is
 // refused, because legacy members hash it in another order.

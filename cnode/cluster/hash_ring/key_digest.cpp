@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <charconv>
 
-#include "cluster/hash_ring/sha1.h"
 #include "otp/term/extent.h"
 
 namespace supervisorring {

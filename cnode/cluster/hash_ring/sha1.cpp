@@ -1,4 +1,5 @@
-#include "cluster/hash_ring/sha1.h"
+// SHA-1 of a few bytes.
+#include "cluster/hash_ring/consistent_hash.h"
 
 // Deprecated in OpenSSL 3, and several times as fast for one block as what replaces them.
 #define OPENSSL_SUPPRESS_DEPRECATED

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "cluster/crdt/vclock.h"
 #include "cluster/serverring/limits.h"
-#include "cluster/serverring/node_sets.h"
 #include "cluster/serverring/patch.h"
 #include "otp/term/extent.h"
 #include "otp/term/map_walk.h"
@@ -16,6 +16,27 @@ using namespace serverring;
 namespace {
 
 std::size_t bytes_of(const Term& term) { return external_form(term).size(); }
+
+bool holds(const Term& set, const Term& element) {
+  return set.at("entries").find(element) != nullptr;
+}
+
+// A register has none.
+Vclock clock_of(const Term& payload) {
+  const Term* clock = payload.find("vclock");
+  return clock == nullptr ? Vclock() : Vclock(*clock);
+}
+
+// A set of nodes that came from elsewhere is one.
+Result<bool> check_nodes(const Term& set) {
+  if (const auto good = crdt::check(set); !good) return good;
+  const Term* entries = set.find("entries");
+  if (!(set.at("__struct__") == crdt::set().at("__struct__")) || entries->size() > kMaxNodes)
+    return Error{"expected a set of nodes"};
+  for (const auto& [node, dots] : entries->pairs())
+    if (!node.is_atom()) return Error{"expected a node, got " + to_text(node, 100)};
+  return true;
+}
 
 }  // namespace
 

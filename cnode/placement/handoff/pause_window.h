@@ -19,6 +19,8 @@
 namespace supervisorring::handoff {
 
 inline constexpr Duration kShortPause = std::chrono::milliseconds(100);
+// A pause with one round trip between regions is short, and yet the link sets its pace.
+inline constexpr Duration kPauseOfNearMembers = std::chrono::milliseconds(60);
 // A call with OTP's default timeout outlasts such a pause.
 inline constexpr Duration kLongestPause = std::chrono::seconds(3);
 inline constexpr Duration kLeaverHurriesAfter = std::chrono::seconds(3);
@@ -36,7 +38,18 @@ class PauseWindow {
   void end_leave() { leave_.reset(); }
   bool is_leaving() const { return leave_.has_value(); }
 
-  void succeeded(const Pause&, Instant now);
+  void succeeded(const Pause& pause, Instant now) {
+    const bool is_short = pause.took < kShortPause;
+    is_doubled_until_ = is_short ? now + kShortPause : now;
+    if (!leave_) return;
+
+    if (pause.took < kPauseOfNearMembers) {
+      leave_->has_had_short_pause = true;
+    } else if (!leave_->has_had_short_pause || now - leave_->began >= kLeaverHurriesAfter) {
+      const auto affordable = static_cast<std::size_t>(pause.crowd * kLongestPause / pause.took);
+      leave_->size = std::min(affordable, kMaxWindowGrowth * base_);
+    }
+  }
   void failed(Instant now) { is_doubled_until_ = now; }
 
   std::size_t size(Instant now) const {

@@ -1,7 +1,6 @@
 #include <malloc.h>
 
 #include "cluster/hash_ring/consistent_hash.h"
-#include "cluster/hash_ring/sha1.h"
 #include "ring_test_kit.h"
 
 namespace supervisorring {

@@ -264,11 +264,8 @@ bool LwwSet::merge(const LwwSet& other) {
 }
 
 LwwSet LwwSet::extract(const Term& element) {
-  LwwSet extracted;
-  if (const Stamps* known = find(element)) {
-    extracted.known_[element] = *known;
-    forget(element);
-  }
+  LwwSet extracted = only({element});
+  forget(element);
   return extracted;
 }
 

@@ -4,7 +4,6 @@
 // them. All four leave effects.
 #pragma once
 
-#include <algorithm>
 #include <optional>
 #include <random>
 #include <string>
@@ -49,8 +48,7 @@ struct MemberState : RingSets {
   // Removed from up_set by others while it lives.
   bool is_missed() const { return phase == MemberPhase::member && is_away(self); }
   std::vector<Term> others_up() const {  // in ascending order
-    std::vector<Term> members = up.members();
-    std::ranges::reverse(members);
+    std::vector<Term> members = up.ascending();
     std::erase(members, self);
     return members;
   }

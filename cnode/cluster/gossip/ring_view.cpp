@@ -13,6 +13,10 @@ bool RingView::is_up(const Term& node) const {
   return std::ranges::binary_search(state_.up, node, precedes);
 }
 
+bool RingView::is_member(const Term& node) const {
+  return std::ranges::binary_search(state_.nodes, node, precedes);
+}
+
 bool RingView::update(const RingState& state) {
   if (state == state_) return false;
   RingChange change;
@@ -23,7 +27,6 @@ bool RingView::update(const RingState& state) {
   change.settled = state.settled;
   change.leaving = state.leaving;
   change.minority = state.minority;
-  change.format_changed = state.format != state_.format;
   state_ = state;
   if (change.up_changed()) ring_ = rings_->ring_of(state_.up, ring_, change.old_up);
   for (const Callback& callback : subscribers_) callback(change);

@@ -5,7 +5,6 @@
 // view no longer holds it although the others still count it: children are handed over first.
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <utility>
@@ -38,7 +37,6 @@ struct RingChange {
   bool settled = false;
   bool leaving = false;
   bool minority = false;
-  bool format_changed = false;  // only ever before children run
 
   bool up_changed() const { return old_up != new_up; }
 };
@@ -62,6 +60,7 @@ class RingView {
   bool minority() const { return state_.minority; }
   HashFormat format() const { return state_.format; }
   bool is_up(const Term& node) const;
+  bool is_member(const Term& node) const;  // up or not
   // Never null.
   const std::shared_ptr<RingStore>& rings() const { return rings_; }
 

@@ -1,10 +1,12 @@
 #include "cluster/member/nano_ring.h"
 
 #include <algorithm>
+#include <deque>
 #include <iterator>
+#include <utility>
 
-#include "cluster/member/nano_ring_process.h"
-#include "supervisorring/exit_status.h"
+#include "otp/node/post_box.h"
+#include "otp/util/overloaded.h"
 
 namespace supervisorring {
 
@@ -36,6 +38,58 @@ std::optional<HashFormat> format_of(const CallResult& answer) {
 }  // namespace
 
 // ---- the process ----------------------------------------------------------------------------
+
+class NanoRingProcess;
+
+struct NanoRing::Shared {
+  MembershipConfig config;
+  RingView& view;
+  NanoRingHooks hooks;
+  PostBox box;                         // work for the process, from others on the node
+  std::unique_ptr<Membership> core;    // null before the process has started
+  NanoRingProcess* process = nullptr;  // the same
+  bool forgets = false;
+};
+
+class NanoRingProcess : public Process {
+ public:
+  explicit NanoRingProcess(std::shared_ptr<NanoRing::Shared> shared) : shared_(std::move(shared)) {}
+
+  void started(ProcessContext&) override;
+  bool sends_alone() const override { return true; }
+  void handle_message(ProcessContext&, const Term& message) override;
+  void ended(ProcessContext&, const Term& reason) override;
+
+  void leave(ProcessContext&, Membership::Forget);
+  // Gives the core an input, performs its effects and sets the timer.
+  void input(ProcessContext&, const std::function<void(Membership&, Time)>&);
+
+ private:
+  void perform(ProcessContext&, membership::Effect&);
+  void ask_set(ProcessContext&, const membership::AskSet&);
+  void ask_format(ProcessContext&, const membership::AskFormat&);
+  void ask_may_join(ProcessContext&, membership::AskMayJoin&);
+  void publish(ProcessContext&, const RingState&);
+  void halt_after_leave(ProcessContext&);
+  void set_timer(ProcessContext&);
+  void tell_sets(ProcessContext&);
+  void warn_of_shared_points(ProcessContext&);
+
+  std::shared_ptr<NanoRing::Shared> shared_;
+  ProcessContext* context_ = nullptr;  // while in input(): where the core's references come from
+  Term timer_;
+  std::optional<Instant> timer_at_;
+  // The versions of both sets that hooks.sets_changed was told last.
+  std::optional<std::pair<std::uint64_t, std::uint64_t>> told_;
+  bool published_ = false;  // the view has changed since
+  Membership::Phase told_phase_ = Membership::Phase::asking;
+  std::deque<membership::Effect> pending_;
+  bool performing_ = false;
+  bool removed_ = false;
+  bool tell_removed_ = false;  // when all effects are performed
+  bool leaving_ = false;
+  std::vector<std::pair<Term, Term>> shared_points_;  // what has been warned of
+};
 
 void NanoRingProcess::started(ProcessContext& context) {
   MembershipConfig config = shared_->config;
@@ -89,7 +143,7 @@ void NanoRingProcess::input(ProcessContext& context,
   while (!pending_.empty()) {
     membership::Effect effect = std::move(pending_.front());
     pending_.pop_front();
-    std::visit([&](auto& one) { perform(context, one); }, effect);
+    perform(context, effect);
   }
   performing_ = false;
   set_timer(context);
@@ -120,20 +174,28 @@ void NanoRingProcess::set_timer(ProcessContext& context) {
 
 // ---- effects --------------------------------------------------------------------------------
 
-void NanoRingProcess::perform(ProcessContext& context, membership::Send& effect) {
-  context.send(effect.to, effect.message);
-}
-void NanoRingProcess::perform(ProcessContext& context, membership::Tell& effect) {
-  if (shared_->hooks.tell) shared_->hooks.tell(context, effect.node, effect.body);
-}
-void NanoRingProcess::perform(ProcessContext& context, membership::Reply& effect) {
-  context.reply(effect.from, effect.value);
-}
-void NanoRingProcess::perform(ProcessContext& context, membership::Connect& effect) {
-  context.connect(effect.node);
+void NanoRingProcess::perform(ProcessContext& context, membership::Effect& effect) {
+  const Overloaded cases{
+      [&](membership::Send& it) { context.send(it.to, it.message); },
+      [&](membership::Tell& it) { shared_->hooks.tell(context, it.node, it.body); },
+      [&](membership::Reply& it) { context.reply(it.from, it.value); },
+      [&](membership::Connect& it) { context.connect(it.node); },
+      [&](membership::AskSet& it) { ask_set(context, it); },
+      [&](membership::AskFormat& it) { ask_format(context, it); },
+      [&](membership::AskMayJoin& it) { ask_may_join(context, it); },
+      [&](membership::Persist& it) { context.persist(it.name, std::move(it.content)); },
+      [&](membership::RemoveFile& it) { context.remove_file(it.name); },
+      [&](membership::Publish& it) { publish(context, it.state); },
+      [&](membership::Removed&) { removed_ = tell_removed_ = true; },
+      [&](membership::Refused& it) {
+        context.halt(to_int(ExitStatus::join_refused), "not joining: " + it.why);
+      },
+      [&](membership::Left&) { halt_after_leave(context); },
+      [&](membership::Log& it) { context.log(level_of(it.level), std::move(it.text)); }};
+  std::visit(cases, effect);
 }
 
-void NanoRingProcess::perform(ProcessContext& context, membership::AskSet& effect) {
+void NanoRingProcess::ask_set(ProcessContext& context, const membership::AskSet& effect) {
   const Term request = atom(effect.set == RingSet::nodes ? "get_all" : "get_up");
   context.call(
       nano_ring_at(effect.node), request, {kAskTimeout},
@@ -147,21 +209,20 @@ void NanoRingProcess::perform(ProcessContext& context, membership::AskSet& effec
       });
 }
 
-void NanoRingProcess::perform(ProcessContext& context, membership::AskFormat& effect) {
+void NanoRingProcess::ask_format(ProcessContext& context, const membership::AskFormat& effect) {
   const bool offers = effect.offer.has_value();
   context.erpc(effect.node, atom(offers ? "supervisorring" : "erlang"),
                atom(offers ? "take_format" : "term_to_binary"),
                {offers ? integer(otp_of_hash_format(*effect.offer)) : atom("a")}, kAskTimeout,
                [this, node = effect.node](ProcessContext& later, CallResult answer) {
-                 const bool children_run =
-                     shared_->hooks.children_run && shared_->hooks.children_run();
+                 const bool children_run = shared_->hooks.children_run();
                  input(later, [&](Membership& core, Time now) {
                    core.format_answered(node, format_of(answer), children_run, now);
                  });
                });
 }
 
-void NanoRingProcess::perform(ProcessContext& context, membership::AskMayJoin& effect) {
+void NanoRingProcess::ask_may_join(ProcessContext& context, membership::AskMayJoin& effect) {
   if (!shared_->hooks.may_join)
     return input(context, [](Membership& core, Time now) { core.guard_answered(true, now); });
   shared_->hooks.may_join(
@@ -170,38 +231,19 @@ void NanoRingProcess::perform(ProcessContext& context, membership::AskMayJoin& e
       });
 }
 
-void NanoRingProcess::perform(ProcessContext& context, membership::Persist& effect) {
-  context.persist(effect.name, std::move(effect.content));
-}
-void NanoRingProcess::perform(ProcessContext& context, membership::RemoveFile& effect) {
-  context.remove_file(effect.name);
-}
-
-void NanoRingProcess::perform(ProcessContext& context, membership::Publish& effect) {
+void NanoRingProcess::publish(ProcessContext& context, const RingState& state) {
   const auto ring = shared_->view.ring();
-  if (!shared_->view.update(effect.state)) return;
+  if (!shared_->view.update(state)) return;
   published_ = true;
   if (ring != shared_->view.ring()) warn_of_shared_points(context);
   if (shared_->hooks.ring_changed) shared_->hooks.ring_changed(context);
 }
 
-void NanoRingProcess::perform(ProcessContext&, membership::Removed&) {
-  removed_ = tell_removed_ = true;
-}
-
-void NanoRingProcess::perform(ProcessContext& context, membership::Refused& effect) {
-  context.halt(to_int(ExitStatus::join_refused), "not joining: " + effect.why);
-}
-
-void NanoRingProcess::perform(ProcessContext& context, membership::Left&) {
+void NanoRingProcess::halt_after_leave(ProcessContext& context) {
   const auto end = shared_->hooks.left ? shared_->hooks.left() : std::nullopt;
   if (end) return context.halt(to_int(end->status), end->why);
   context.halt(to_int(removed_ ? ExitStatus::removed : ExitStatus::ok),
                removed_ ? "removed from the ring" : "left the ring");
-}
-
-void NanoRingProcess::perform(ProcessContext& context, membership::Log& effect) {
-  context.log(level_of(effect.level), std::move(effect.text));
 }
 
 void NanoRingProcess::warn_of_shared_points(ProcessContext& context) {
@@ -220,7 +262,6 @@ void NanoRingProcess::warn_of_shared_points(ProcessContext& context) {
 NanoRing::NanoRing(MembershipConfig config, RingView& view, NanoRingHooks hooks)
     : shared_(std::make_shared<Shared>(
           Shared{std::move(config), view, std::move(hooks), {}, nullptr, nullptr})) {}
-NanoRing::~NanoRing() = default;
 
 bool NanoRing::forgets() const { return shared_->forgets; }
 
@@ -232,26 +273,10 @@ void NanoRing::leave(ProcessContext& from, Membership::Forget forget) {
   });
 }
 
-void NanoRing::remove_by_force(ProcessContext& from, const Term& node) {
-  input(from, [node](Membership& core, Time now) { core.remove_member(node, now); });
-}
-
 void NanoRing::forget_departed(ProcessContext& from, std::vector<Term> names) {
   input(from, [names = std::move(names)](Membership& core, Time now) {
     core.forget_departed(names, now);
   });
-}
-
-void NanoRing::majority_is(ProcessContext& from, Majority majority) {
-  input(from, [majority](Membership& core, Time) { core.majority_is(majority); });
-}
-
-void NanoRing::partitions_are(ProcessContext& from, PartitionPolicy policy) {
-  input(from, [policy](Membership& core, Time) { core.partitions_are(policy); });
-}
-
-void NanoRing::exclude(ProcessContext& from, const Exclusion& exclusion) {
-  input(from, [exclusion](Membership& core, Time) { core.exclude(exclusion); });
 }
 
 void NanoRing::ask_guard(ProcessContext& from) {
@@ -273,7 +298,7 @@ void NanoRing::hint_format(ProcessContext& from, const CallResult& answer) {
   const auto format = format_of(answer);
   if (!format) return;
   shared_->box.put(from, [shared = shared_, format = *format](ProcessContext& context) {
-    if (shared->hooks.children_run && shared->hooks.children_run()) return;
+    if (shared->hooks.children_run()) return;
     shared->process->input(context,
                            [format](Membership& core, Time now) { core.hint_format(format, now); });
   });
@@ -357,7 +382,7 @@ void NanoRing::add_to(Node& node) {
         if (otp != 25 && otp != 26) return done(RpcError{atom("error"), atom("badarg")});
         const HashFormat format = hash_format_of_otp(static_cast<int>(*otp));
         shared->box.put(from, [=](ProcessContext& context) {
-          const bool children_run = shared->hooks.children_run && shared->hooks.children_run();
+          const bool children_run = shared->hooks.children_run();
           shared->process->input(
               context, [=](Membership& core, Time) { core.take_format(format, children_run); });
           done(Term::binary(external_form(atom("a"), shared->core->format())));

@@ -26,7 +26,7 @@ struct NodeEnd {
 };
 
 // Called in the context of 'Elixir.NanoRing'. Call each `then` once, in that context too. A hook
-// may be empty: its default is named.
+// need not be set: its default is named.
 struct NanoRingHooks {
   using MayJoin = std::function<void(ProcessContext&, Result<bool>)>;
   using Then = std::function<void(ProcessContext&)>;
@@ -37,14 +37,14 @@ struct NanoRingHooks {
   // This node leaves: hand its children over, then call `then`. Default: leave at once.
   std::function<void(ProcessContext&, Then then)> prepare_leave;
   // Does any child run here? Default: no.
-  std::function<bool()> children_run;
+  std::function<bool()> children_run = [] { return false; };
   // The nodes, the up members, the view or the phase changed, if only a timestamp. Default:
   // nothing.
   std::function<void(ProcessContext&, const Membership&)> sets_changed;
   // Is every up member one of ours, and no other member a known legacy member? Default: no.
   std::function<bool()> all_ours;
   // Send {supervisorring_peer, Pid, body} to the peer process of `node`. Default: nothing.
-  std::function<void(ProcessContext&, const Term& node, const Term& body)> tell;
+  std::function<void(ProcessContext&, const Term& node, const Term& body)> tell = [](auto&&...) {};
   // Another member removed this one. Default: leave with forget.
   std::function<void(ProcessContext&)> removed;
   // This node has left: what does it halt with? Default, and for nullopt: ExitStatus::removed after
@@ -56,7 +56,6 @@ struct NanoRingHooks {
 class NanoRing : public PeerTopic {
  public:
   NanoRing(MembershipConfig config, RingView& view, NanoRingHooks hooks);
-  ~NanoRing() override;
 
   // Before the node starts. Other nodes can then call what a BEAM member has:
   // 'Elixir.NanoRing':all/0, up/0, add_node/1, del_node/1, and erlang:term_to_binary/1, from which
@@ -64,13 +63,10 @@ class NanoRing : public PeerTopic {
   void add_to(Node&);
   // From any process of the node. A second call changes nothing.
   void leave(ProcessContext&, Membership::Forget);
-  // As del_node, but also in a minority.
-  void remove_by_force(ProcessContext&, const Term& node);
+  // From any process too. The function runs in the process 'Elixir.NanoRing'.
+  void input(ProcessContext& from, std::function<void(Membership&, Time)>);
   // These are inputs of Membership.
   void forget_departed(ProcessContext&, std::vector<Term> names);
-  void majority_is(ProcessContext&, Majority);
-  void partitions_are(ProcessContext&, PartitionPolicy);
-  void exclude(ProcessContext&, const Exclusion&);
   void ask_guard(ProcessContext&);
   void found(ProcessContext&);
   // --join dns: as Membership has it. The node has started.
@@ -88,9 +84,6 @@ class NanoRing : public PeerTopic {
 
   struct Shared;  // with its process
  private:
-  // Runs in the process 'Elixir.NanoRing'.
-  void input(ProcessContext& from, std::function<void(Membership&, Time)>);
-
   std::shared_ptr<Shared> shared_;
 };
 

@@ -7,8 +7,6 @@ namespace supervisorring {
 
 namespace {
 
-Term from_ids(const std::vector<Term>& ids) { return Term::list(ids); }
-
 Term encode_hello(const PeerHello& hello) {
   std::vector<Term::Pair> capabilities{{atom("kind"), hello.kind},
                                        {atom("supervisors"), Term::list(hello.supervisors)},
@@ -34,15 +32,15 @@ struct BodyEncoder {
   Term operator()(const PeerHello& hello) const { return encode_hello(hello); }
   Term operator()(const PeerLeaving& leaving) const { return tuple(atom("leaving"), leaving.key); }
   Term operator()(const PeerAsk& ask) const {
-    return tuple(atom("ask"), ask.supervisor, from_ids(ask.ids));
+    return tuple(atom("ask"), ask.supervisor, Term::list(ask.ids));
   }
   Term operator()(const PeerAnswer& answer) const {
-    return tuple(atom("answer"), answer.supervisor, from_ids(answer.here),
-                 from_ids(answer.not_here));
+    return tuple(atom("answer"), answer.supervisor, Term::list(answer.here),
+                 Term::list(answer.not_here));
   }
   Term operator()(const PeerHolds& holds) const {
-    return tuple(atom("holds"), holds.supervisor, to_term(holds.view), from_ids(holds.ids),
-                 from_ids(holds.deleted), Term::boolean(holds.last));
+    return tuple(atom("holds"), holds.supervisor, to_term(holds.view), Term::list(holds.ids),
+                 Term::list(holds.deleted), Term::boolean(holds.last));
   }
   Term operator()(const PeerReleased& released) const {
     return tuple(atom("released"), released.supervisor, released.id,

@@ -9,11 +9,9 @@
 // peer process (hello).
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <utility>
 #include <variant>
 #include <vector>
 

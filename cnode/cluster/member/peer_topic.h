@@ -6,6 +6,8 @@
 
 #include <optional>
 
+#include "cluster/member/peer_messages.h"
+#include "cluster/member/requests.h"
 #include "otp/node/process.h"
 #include "supervisorring/result.h"
 
@@ -19,7 +21,9 @@ class PeerTopic {
   virtual std::optional<Term::Pair> entry() const { return std::nullopt; }
 
   // A member has said hello. Error: its entry is malformed and does not count.
-  virtual Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) = 0;
+  virtual Result<bool> on_hello(ProcessContext&, const Term& /*node*/, const Term& /*entries*/) {
+    return true;
+  }
   // nullopt: `body` is no message of this topic. Error: it is malformed.
   virtual std::optional<Result<bool>> handle(ProcessContext&, const Term& /*node*/,
                                              const Term& /*body*/) {
@@ -32,5 +36,10 @@ class PeerTopic {
   // Twice a second.
   virtual void tick(ProcessContext&) {}
 };
+
+// Sends a message of a topic to the peer process of that member, if it is connected.
+inline void send_to_peer(ProcessContext& context, const Term& node, const Term& body) {
+  context.send_noconnect(tuple(kPeerName, node), peer_message(context.self(), body));
+}
 
 }  // namespace supervisorring

@@ -49,18 +49,14 @@ struct Peers {
   OrderedTable<Term, PeerInfo> connected = {};
   std::unordered_set<Term> left = {};  // members that said so and are not connected any more
 
+  auto* find(this auto& peers, const Term& node) {
+    const auto it = peers.connected.find(node);
+    return it == peers.connected.end() ? nullptr : &it->second;
+  }
   // In order: it said that it leaves, and is not up since.
   bool has_left(const Term& node) const {
     const PeerInfo* const known = find(node);
     return !ring.is_up(node) && (known ? known->leaving : left.contains(node));
-  }
-  const PeerInfo* find(const Term& node) const {
-    const auto it = connected.find(node);
-    return it == connected.end() ? nullptr : &it->second;
-  }
-  PeerInfo* find(const Term& node) {
-    const auto it = connected.find(node);
-    return it == connected.end() ? nullptr : &it->second;
   }
   // It runs this program, as this node does, as it has said, or as its place in the view shows.
   bool is_ours(const Term& node, const View* view) const {

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <memory>
-#include <optional>
 #include <string_view>
 #include <variant>
 #include <vector>
@@ -21,10 +20,7 @@ namespace supervisorring {
 class ChildHandler {
  public:
   virtual ~ChildHandler() = default;
-  virtual bool match(const Term& id) {
-    (void)id;
-    return true;
-  }
+  virtual bool match(const Term& /*id*/) { return true; }
   virtual std::vector<ChildSpec> get_all() = 0;
   virtual Term add(const ChildSpec& spec) = 0;  // `ok` when the child is remembered
   virtual Term del(const Term& id) = 0;

@@ -47,7 +47,6 @@
 #pragma once
 
 #include <deque>
-#include <functional>
 #include <ranges>
 #include <string>
 #include <unordered_map>

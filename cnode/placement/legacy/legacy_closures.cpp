@@ -69,9 +69,10 @@ void LegacyClosures::run(ProcessContext& context, const Term& request) {
   };
   const auto closure = read_legacy_closure(request[3]);
   // The BEAM's module `supervisorring` is this project's: the sender's closures cannot run there.
-  if (on_beam_ && (!closure || !closure->module.is_atom("supervisorring")))
-    return run_on_beam(context, request);
-  if (!closure || !closure->module.is_atom("supervisorring")) return refuse();
+  if (!closure || !closure->module.is_atom("supervisorring")) {
+    if (!on_beam_) return refuse();
+    return ask_beam(context, "run", {request[3], from[1], tuple(sup_, request[1])}, request);
+  }
   // The compiler chooses the order of free variables.
   const auto sup = std::ranges::find(closure->free, sup_);
   if (sup == closure->free.end()) return refuse();
@@ -82,25 +83,17 @@ void LegacyClosures::run(ProcessContext& context, const Term& request) {
   carry_out(context, *operation, closure->free[sup == closure->free.begin() ? 1 : 0], from);
 }
 
-void LegacyClosures::run_on_beam(ProcessContext& context, const Term& request) {
-  context.erpc(context.node_name(), atom("$beam"), atom("run"),
-               {request[3], request[2][1], tuple(sup_, request[1])}, Duration::max(),
-               [this, request](ProcessContext& ctx, const CallResult& answer) {
-                 ran_on_beam(ctx, request, answer);
-               });
-}
-
 void LegacyClosures::await_run(ProcessContext& context, const Term& request) {
-  context.erpc(context.node_name(), atom("$beam"), atom("await_run"), {request[2][1]},
-               Duration::max(), [this, request](ProcessContext& ctx, const CallResult& answer) {
-                 ran_on_beam(ctx, request, answer);
-               });
+  ask_beam(context, "await_run", {request[2][1]}, request);
 }
 
-void LegacyClosures::ran_on_beam(ProcessContext& context, const Term& request,
-                                 const CallResult& answer) {
-  if (!answer.ok && answer.value.is_atom("moved")) return again_(context, request);
-  executed(context, request[2], answer.ok ? answer.value : error_answer(answer.value));
+void LegacyClosures::ask_beam(ProcessContext& context, const char* function,
+                              std::vector<Term> arguments, const Term& request) {
+  context.erpc(context.node_name(), atom("$beam"), atom(function), std::move(arguments),
+               Duration::max(), [this, request](ProcessContext& own, const CallResult& answer) {
+                 if (!answer.ok && answer.value.is_atom("moved")) return again_(own, request);
+                 executed(own, request[2], answer.ok ? answer.value : error_answer(answer.value));
+               });
 }
 
 void LegacyClosures::ask_sender(ProcessContext& context, const std::string& key,

@@ -56,8 +56,8 @@ class LegacyClosures {
     Term request;
   };
 
-  void run_on_beam(ProcessContext&, const Term& request);
-  void ran_on_beam(ProcessContext&, const Term& request, const CallResult&);
+  void ask_beam(ProcessContext&, const char* function, std::vector<Term> arguments,
+                const Term& request);
   // A closure names its module, but not its function: only the sender knows that.
   void ask_sender(ProcessContext&, const std::string& key, const Term& request);
   void sender_answered(ProcessContext&, const std::string& key, const Term& node,

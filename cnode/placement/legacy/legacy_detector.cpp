@@ -21,7 +21,7 @@ bool LegacyDetector::refresh(const Facts& facts, Instant now) {
   // A member of ours that has only seemed to be a legacy one must not count after its end.
   members_.insert(legacy.begin(), legacy.end());
   std::erase_if(members_, [this](const Term& node) {
-    return said_hello_.contains(node) || !std::ranges::binary_search(ring_.nodes(), node, precedes);
+    return said_hello_.contains(node) || !ring_.is_member(node);
   });
 
   const bool has_changed = legacy.empty() != up_.empty();
@@ -44,8 +44,7 @@ bool LegacyDetector::is_legacy(const Term& node, const Facts& facts, Instant now
 void LegacyDetector::prune(const Incarnations& incarnations) {
   if (said_hello_.size() <= incarnations.size()) return;
   std::erase_if(said_hello_, [&](const Term& node) {
-    return !incarnations.contains(node) &&
-           !std::ranges::binary_search(ring_.nodes(), node, precedes);
+    return !incarnations.contains(node) && !ring_.is_member(node);
   });
 }
 

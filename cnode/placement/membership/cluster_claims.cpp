@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "cluster/crdt/mutation.h"
-#include "cluster/member/requests.h"
 
 namespace supervisorring {
 
@@ -37,8 +36,7 @@ void ClusterClaims::repeat_to(ProcessContext& context, const Term& node) const {
 }
 
 void ClusterClaims::send_to(ProcessContext& context, const Term& node) const {
-  const Term news = tuple(atom("cluster"), to_term(announced_));
-  context.send_noconnect(tuple(kPeerName, node), peer_message(context.self(), news));
+  send_to_peer(context, node, tuple(atom("cluster"), to_term(announced_)));
 }
 
 std::optional<Term::Pair> ClusterClaims::entry() const {
@@ -81,7 +79,7 @@ bool ClusterClaims::stays_apart(const Term& node, const ClusterClaim& theirs) co
 void ClusterClaims::refresh(ProcessContext& context, const std::function<NodeSet()>& removed) {
   has_rival_ = has_rival_ && settings_.uses_voters();
   is_undecided_ = std::ranges::any_of(claims_, [this](const auto& each) {
-    return deters(each.second) && (is_in_ring(each.first) || met_.contains(each.first));
+    return deters(each.second) && (ring_.is_member(each.first) || met_.contains(each.first));
   });
   service_age_.observe(claim(), claims_, context.time().wall);
   if (!settings_.uses_voters()) return;
@@ -93,7 +91,7 @@ void ClusterClaims::refresh(ProcessContext& context, const std::function<NodeSet
     // Separate rings may share a network of Erlang nodes, and have nothing to do with each other.
     const bool concerns = met_.contains(node) || own.lineage.overrules(theirs.cluster) ||
                           theirs.lineage.overrules(own.cluster) ||
-                          (is_in_ring(node) && ring_.is_up(node));
+                          (ring_.is_member(node) && ring_.is_up(node));
     if (!concerns || kinship_of(node) != Kinship::foreign) continue;
     foreign.insert(node);
     if (!foreign_.contains(node)) warn_of(context, node, theirs);
@@ -102,14 +100,10 @@ void ClusterClaims::refresh(ProcessContext& context, const std::function<NodeSet
   has_rival_ = !unrelated().empty();
 }
 
-bool ClusterClaims::is_in_ring(const Term& node) const {
-  return std::ranges::binary_search(ring_.nodes(), node, precedes);
-}
-
 void ClusterClaims::pass_claims_to_core(const std::function<NodeSet()>& removed) {
   if (const auto oldest = oldest_that_serves()) core_->meet(claims_.at(oldest->member));
   for (const auto& [node, theirs] : claims_)
-    if (is_in_ring(node)) core_->meet(theirs);
+    if (ring_.is_member(node)) core_->meet(theirs);
 
   // A member of its own cluster may know that this has outlived the other.
   const ClusterId own = core_->record().cluster;

@@ -22,9 +22,51 @@
 #include "cluster/member/settings.h"
 #include "cluster/views/views.h"
 #include "placement/legacy/legacy_detector.h"
-#include "placement/membership/service_age.h"
 
 namespace supervisorring {
+
+// ServiceAge: since when this member's cluster has served without interruption.
+//
+// A member that serves says so in its hellos. Another one takes that time over as long as the first
+// keeps serving, so the age of a cluster outlasts a rolling restart.
+class ServiceAge final : public PeerTopic {
+ public:
+  using WallTime = std::chrono::milliseconds;  // since 1970
+
+  std::optional<WallTime> since() const { return since_; }
+
+  // Call it after each change of a claim. `others` are those of the connected members.
+  void observe(const ClusterClaim& own, const std::map<Term, ClusterClaim, Precedes>& others,
+               std::chrono::microseconds wall) {
+    const auto serves = [&](const ClusterClaim& claim) {
+      return claim.stage == ClusterClaim::Stage::serves && claim.cluster == own.cluster;
+    };
+    std::erase_if(told_, [&](const auto& each) {
+      return !others.contains(each.first) || !serves(others.at(each.first));
+    });
+
+    if (std::exchange(cluster_, own.cluster) != own.cluster || !serves(own)) since_.reset();
+    if (serves(own) && !since_) since_ = std::chrono::floor<WallTime>(wall);
+    for (const auto& [node, told] : told_) since_ = std::min(since_.value_or(told), told);
+  }
+
+  std::optional<Term::Pair> entry() const override {
+    return since_ ? std::optional(Term::Pair{atom(kEntry), integer(since_->count())})
+                  : std::nullopt;
+  }
+  Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override {
+    if (const Term* const told = entries.find(kEntry); told != nullptr && told->is_int64())
+      told_[node] = WallTime(told->to_int64());
+    return true;
+  }
+
+ private:
+  static constexpr const char* kEntry = "serves_since";
+
+  ClusterId cluster_ = ClusterId::none;
+  std::optional<WallTime> since_;
+  std::map<Term, WallTime, Precedes> told_;
+};
 
 class ClusterClaims final : public PeerTopic {
  public:
@@ -86,14 +128,15 @@ class ClusterClaims final : public PeerTopic {
   // Tells whether a connected member of this cluster has its voters.
   bool knows_voter() const;
   bool is_serving_sibling(const Term& node) const;
-  // ViewDriver describes these.
+  // Tells whether a member of a younger cluster yields or is about to, so its states are to come.
   bool expects_states() const;
+  // Tells whether a member of another cluster is connected, whether it is up or not.
   bool knows_other_cluster() const;
+  // Tells whether another member of this cluster is up and still serves.
   bool has_serving_sibling() const;
 
  private:
   void send_to(ProcessContext&, const Term& node) const;
-  bool is_in_ring(const Term& node) const;
   bool stays_apart(const Term& node, const ClusterClaim& theirs) const;
   void pass_claims_to_core(const std::function<NodeSet()>& removed);
   bool deters(const ClusterClaim& theirs) const;

@@ -1,6 +1,8 @@
 #include "placement/membership/cluster_merge.h"
 
-#include "cluster/member/requests.h"
+#include <utility>
+
+#include "storage/checkpoints/whole_version.h"
 
 namespace supervisorring {
 
@@ -13,17 +15,71 @@ constexpr Duration kLongestIntake = std::chrono::seconds(60);
 
 }  // namespace
 
+void ForeignRows::send(ProcessContext& context, const Term& node,
+                       const store::Message& message) const {
+  const Term body = tuple(atom("foreign_rows"), binary(store::encode(message)));
+  context.send_noconnect(tuple(kPeerName, node), peer_message(peer_box_.pid(), body));
+}
+
+void ForeignRows::lend(const store::Page& page) {
+  lent_.clear();
+  for (const store::Record& record : page.records)
+    for (const store::Version& version : record.versions)
+      if (version.side_rows.apart) lent_[version.side_rows.digest] = version.side_rows.apart->held;
+}
+
+// Damage marks the record, so that the next offer leaves it out.
+store::Rows ForeignRows::answer(const store::FetchRows& fetch) const {
+  const auto held = lent_.find(fetch.digest);
+  if (held == lent_.end()) return {fetch.id};
+
+  auto page = rows_of_whole_version(records_.replica(), *held->second, fetch.wanted.from);
+  if (!page) return {fetch.id};
+  return {fetch.id, store::Rows::Outcome::read, std::move(page).value()};
+}
+
+RowSource ForeignRows::source(const Term& node, const store::SideRows& rows) {
+  return [this, node, digest = rows.digest](ProcessContext& context, const std::string& from,
+                                            RowsAnswer then) {
+    open_ = Request{context.time().now + kStoreTimeout, std::move(then)};
+    send(context, node, store::FetchRows{++requests_, digest, {from}, {}});
+  };
+}
+
+void ForeignRows::conclude(ProcessContext& context, Result<store::RowsPage> page) {
+  if (const auto request = std::exchange(open_, std::nullopt))
+    request->then(context, std::move(page));
+}
+
+Result<bool> ForeignRows::handle(ProcessContext& context, const Term& node, const Term& bytes) {
+  auto message = store::decode_message(bytes.is_binary() ? bytes.bytes() : "");
+  if (!message) return Error{"from " + to_text(node, 100) + ": " + message.error()};
+  if (const auto* const fetch = std::get_if<store::FetchRows>(&*message))
+    send(context, node, answer(*fetch));
+
+  auto* const rows = std::get_if<store::Rows>(&*message);
+  if (rows == nullptr || rows->id != requests_) return true;
+  if (rows->outcome == store::Rows::Outcome::read) conclude(context, std::move(rows->page));
+  else conclude(context, Error{"their member cannot read the rows of a state"});
+  return true;
+}
+
+void ForeignRows::tick(ProcessContext& context) {
+  if (open_ && context.time().now >= open_->until)
+    conclude(context, Error{"their member does not send the rows of a state"});
+}
+
 void ClusterMerge::follow_intake(Instant now) {
-  if (views_.expects_states() == intake_.has_value()) return;
+  if (views_.claims().expects_states() == intake_.has_value()) return;
   if (intake_) intake_.reset();
   else intake_ = Intake{now, records_.replica().clock()};
   states_.forget_imports();
 }
 
 bool ClusterMerge::awaits_state_of(const ChildKey& child, Instant now) {
-  if (!views_.knows_other_cluster()) return false;
+  if (!views_.claims().knows_other_cluster()) return false;
   // This member yields at its next tick, and the older cluster may have the state.
-  if (phase_ == Phase::apart && views_.older_cluster()) return true;
+  if (phase_ == Phase::apart && views_.claims().older_cluster()) return true;
 
   follow_intake(now);
   return intake_ && now - intake_->since < kLongestIntake &&
@@ -48,7 +104,7 @@ void ClusterMerge::tick(ProcessContext& context) {
 
   if (phase_ == Phase::erases) return;
   if (views_.is_superseded()) return give_way(context);
-  const auto older = views_.older_cluster();
+  const auto older = views_.claims().older_cluster();
   if (!older) {
     rows_.lend({});
     if (std::exchange(phase_, Phase::apart) != Phase::apart) views_.set_yielding(context, false);
@@ -57,9 +113,9 @@ void ClusterMerge::tick(ProcessContext& context) {
   if (phase_ == Phase::apart || older->cluster != older_) return begin_yielding(context, *older);
 
   // The first offer comes a tick after the yield, so each member of the older cluster expects it.
-  const bool is_due = phase_ == Phase::offers
-                          ? now - offered_at_ > kStoreTimeout
-                          : !views_.has_serving_sibling() || now - yielded_at_ >= kSiblingsYield;
+  const bool is_due = phase_ == Phase::offers ? now - offered_at_ > kStoreTimeout
+                                              : !views_.claims().has_serving_sibling() ||
+                                                    now - yielded_at_ >= kSiblingsYield;
   if (!is_due) return;
   phase_ = Phase::offers;
   offer(context);
@@ -98,7 +154,7 @@ void ClusterMerge::begin_yielding(ProcessContext& context,
 void ClusterMerge::offer(ProcessContext& context) {
   offered_at_ = context.time().now;
   offer_ = context.make_ref();
-  const auto older = views_.older_cluster();
+  const auto older = views_.claims().older_cluster();
   if (!older || older->cluster != older_) return;
   auto page = states_.read_page(from_);
   if (!page) return context.log(LogLevel::error, "cannot hand over the states: " + page.error());
@@ -112,8 +168,7 @@ void ClusterMerge::offer(ProcessContext& context) {
   next_ = page->is_last ? std::nullopt : std::optional(page->next);
   if (page->is_last && !has_damage_) page->clock = records_.replica().clock();
   tell(context, older->member,
-       tuple(atom("foreign_states"), offer_,
-             integer(static_cast<std::int64_t>(views_.claim().cluster)),
+       tuple(atom("foreign_states"), offer_, id_term(views_.claim().cluster),
              binary(store::encode(std::move(*page)))));
 }
 
@@ -144,7 +199,7 @@ Result<bool> ClusterMerge::handle_offer(ProcessContext& context, const Term& nod
   const ClusterId theirs{body[2].to_int64()};
   const ClusterClaim own = views_.claim();
   if (own.stage != ClusterClaim::Stage::serves || own.cluster >= theirs ||
-      !views_.may_merge_with(node))
+      !views_.claims().may_merge_with(node))
     return true;
   const Term receipt = tuple(atom("foreign_states_taken"), body[1]);
   const bool is_last = page->is_last;

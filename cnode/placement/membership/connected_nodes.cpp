@@ -42,8 +42,7 @@ std::optional<Term::Pair> ConnectedNodes::entry() const {
 Result<bool> ConnectedNodes::on_hello(ProcessContext& context, const Term& node,
                                       const Term& entries) {
   const PeerInfo* const peer = peers_.find(node);
-  if (!peer || !peer->hello || std::ranges::binary_search(ring_.nodes(), node, precedes))
-    return true;
+  if (!peer || !peer->hello || ring_.is_member(node)) return true;
   const PeerHello& hello = *peer->hello;
   // A node without a setting, or one that has not served yet, takes the policy of the ring.
   const bool has_same_policy = peer->policy() == settings_.partitions ||
@@ -61,9 +60,7 @@ Result<bool> ConnectedNodes::on_hello(ProcessContext& context, const Term& node,
 }
 
 void ConnectedNodes::tick(ProcessContext& context) {
-  std::erase_if(strangers_, [this](const auto& each) {
-    return std::ranges::binary_search(ring_.nodes(), each.first, precedes);
-  });
+  std::erase_if(strangers_, [this](const auto& each) { return ring_.is_member(each.first); });
   propose_targets(context);
   if (!ring_.settled()) return;
   for (auto& [node, stranger] : strangers_)

@@ -19,7 +19,6 @@
 #include "cluster/member/peer_topic.h"
 #include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
-#include "cluster/views/view.h"
 
 namespace supervisorring {
 

@@ -24,13 +24,38 @@ class ElectorateTopic final : public PeerTopic {
       : settings_(settings), peers_(peers) {}
 
   // Records this member, whose settings are final by then.
-  void started(const ProcessContext&);
+  void started(const ProcessContext& context) {
+    using enum Electorate::Kind;
+    const bool is_beam = settings_.host->kind() == MemberKind::beam;
+    electorate_.set(context.node_name(), {is_beam ? beam : c_node, settings_.cluster_size()});
+  }
+
   // Returns what is known of this member and of the others.
   const Electorate& electorate() const { return electorate_; }
 
-  std::optional<Term::Pair> entry() const override;
-  Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
-  void tick(ProcessContext&) override;
+  std::optional<Term::Pair> entry() const override {
+    if (settings_.partitions != PartitionPolicy::quorum) return std::nullopt;
+    return Term::Pair{atom("cluster_size"), Term::unsigned_integer(settings_.cluster_size())};
+  }
+
+  Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override {
+    using enum Electorate::Kind;
+    if (settings_.partitions != PartitionPolicy::quorum) return true;
+    electorate_.set(node, {under_keep_all});
+    try {
+      if (const Term* const size = entries.find("cluster_size"))
+        electorate_.set(
+            node, {peers_.connected.at(node).is_beam() ? beam : c_node, read_cluster_size(*size)});
+    } catch (const BadTerm& error) { return Error{std::string("cluster_size: ") + error.what()}; }
+    return true;
+  }
+
+  void tick(ProcessContext&) override {
+    electorate_.forget_if([this](const Term& node) {
+      return node != peers_.ring.self() && peers_.find(node) == nullptr &&
+             !peers_.ring.is_member(node);
+    });
+  }
 
  private:
   const MemberSettings& settings_;

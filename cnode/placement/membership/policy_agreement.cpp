@@ -59,7 +59,7 @@ bool PolicyAgreement::has_states() const {
 PolicyStance PolicyAgreement::stance_of(const Term& node, const PeerInfo& peer) const {
   return {.policy = peer.policy(),
           .setting = peer.partitions_setting,
-          .is_founded = settings_.has_database || views_.is_founded(node),
+          .is_founded = settings_.has_database || views_.claims().is_founded(node),
           .shares_view = views_.view() != nullptr && views_.view()->find(node) != nullptr,
           .is_of_0_9 = peer.release < kThisRelease};
 }
@@ -127,7 +127,8 @@ bool PolicyAgreement::refresh(ProcessContext& context) {
   if (has_changed) change_to(context, policy, *known);
 
   if (std::exchange(of_gossip_, policy) != policy)
-    settings_.nano_ring->partitions_are(context, policy);
+    settings_.nano_ring->input(context,
+                               [policy](Membership& core, Time) { core.partitions_are(policy); });
   const auto last_wish = std::exchange(wish_, wish());
   return has_changed || wish_ != last_wish;
 }
@@ -208,7 +209,7 @@ std::string PolicyAgreement::why_unfounded() const {
 Result<bool> PolicyAgreement::bootstrap(ProcessContext& context) {
   if (!settings_.ground.held_directory.empty()) return Error{why_unfounded()};
   // The order would wait, and found a second cluster as soon as that member is out of reach.
-  if (!views_.voters().exist() && views_.knows_voter()) return false;
+  if (!views_.voters().exist() && views_.claims().knows_voter()) return false;
 
   const bool lacks_tables = stores_.database && stores_.database->session.identity().empty();
   const bool changes_policy = !settings_.uses_voters() && awaits_founding();

@@ -43,7 +43,6 @@ class PolicyAgreement final : public PeerTopic, public Founder {
   void want_founding(ProcessContext&) override;
 
   std::optional<Term::Pair> entry() const override;
-  Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
 
  private:
   // Returns nullopt until every member that is up has said what it is.

@@ -64,8 +64,6 @@ void ViewDriver::started(ProcessContext& context) {
   if (has_disk_) core_->stored(*replaced);
 }
 
-void ViewDriver::distrust_disk(const std::string& witness) { witness_of_old_disk_ = witness; }
-
 void ViewDriver::disown_old_disk(ProcessContext& context) {
   const std::string witness = std::exchange(witness_of_old_disk_, "");
   if (witness.empty() || view() || !voters().exist() || core_->record().replica != record_.replica)
@@ -121,7 +119,7 @@ std::optional<RingWeight> ViewDriver::weight_of(SupervisorState& sup) const {
   const bool runs = sup.runs() || sup.phase == SupervisorPhase::restarting;
   if (!runs && sup.local_end != SupEndCause::auto_shutdown) return std::nullopt;
   const auto eligible = resolver_->eligible_ring(sup);
-  if (runs && !sup.owners.placed() && !(sup.local && sup.local->size() > 0)) return std::nullopt;
+  if (runs && !sup.owners.placed() && !sup.holds_children()) return std::nullopt;
   const auto count = ring_.settled() ? std::ranges::count(eligible->members(), ring_.self()) : 0;
   return RingWeight{sup.name, static_cast<unsigned>(count), runs};
 }
@@ -139,9 +137,8 @@ bool ViewDriver::is_new() const {
 }
 
 bool ViewDriver::holds_children() const {
-  return std::ranges::any_of(supervisors_, [](const auto& each) {
-    return each.second->local && each.second->local->size() > 0;
-  });
+  return std::ranges::any_of(supervisors_,
+                             [](const auto& each) { return each.second->holds_children(); });
 }
 
 // No other member counts on this one to stay in its view.
@@ -167,7 +164,7 @@ bool ViewDriver::is_catching_up() const {
 }
 
 Term ViewDriver::proxy(const SupervisorState& sup) const {
-  if (!stays_out(ring_.self()) || is_active() || (sup.local && sup.local->size() > 0)) return {};
+  if (!stays_out(ring_.self()) || is_active() || sup.holds_children()) return {};
   for (const Term& node : ring_.up()) {
     const PeerInfo* const peer = peers_.find(node);
     if (peer && peer->hello && peer->hello->runs(sup.name) && !peer->leaving && knows_views(node) &&
@@ -192,9 +189,7 @@ void ViewDriver::announce_copying(ProcessContext& context) {
 }
 
 void ViewDriver::tell_copying(ProcessContext& context, const Term& node) const {
-  const Term copying = Term::boolean(is_copying(ring_.self()));
-  context.send_noconnect(tuple(kPeerName, node),
-                         peer_message(context.self(), tuple(kCopyingTopic, copying)));
+  send_to_peer(context, node, tuple(kCopyingTopic, Term::boolean(is_copying(ring_.self()))));
 }
 
 // Tells whether this member still needs views when the ring no longer counts it as up.
@@ -412,8 +407,7 @@ void ViewDriver::perform_effects(ProcessContext& context) {
   const bool has_new_id = claims_.has_new_parent() && claims_.announce(context);
   for (const views::Effect& effect : core_->take_effects()) {
     if (const auto* send = std::get_if<views::Send>(&effect))
-      context.send_noconnect(tuple(kPeerName, send->node),
-                             peer_message(context.self(), tuple(kViewsTopic, send->message)));
+      send_to_peer(context, send->node, tuple(kViewsTopic, send->message));
     else if (const auto* persist = std::get_if<views::Persist>(&effect))
       file_.write(context, persist->record);
     else if (const auto* news = std::get_if<views::Installed>(&effect)) installed(context, *news);
@@ -458,8 +452,7 @@ void ViewDriver::forget_kept_view() { settings_.host->unkeep(kKeptView); }
 void ViewDriver::tell_everybody(ProcessContext& context) {
   resolver_->refresh(context);
   supervisors_.notify_managers(context, MemberEvent::view_changed);
-  if (!has_older_members()) return;
-  stores_->ring_changed(context);
+  if (has_older_members()) stores_->ring_changed(context);
 }
 
 // ---- majorities, voters and departed members -------------------------------------------------
@@ -526,7 +519,7 @@ void ViewDriver::announce_majority(ProcessContext& context) {
       !(ring_.is_up(ring_.self()) || ring_.leaving()))
     return;
   if (const Majority now = majority(); std::exchange(told_majority_, now) != now)
-    settings_.nano_ring->majority_is(context, now);
+    settings_.nano_ring->input(context, [now](Membership& core, Time) { core.majority_is(now); });
 }
 
 NodeSet ViewDriver::removed_members() const {
@@ -562,9 +555,9 @@ void ViewDriver::tick(ProcessContext& context) {
     if (voters().includes(node) || knows_views(node)) kept.insert(node);
   const NodeSet gone = departures_.gone(kept, size, context.time().now);
   if (gone.empty() || !resolver_->all_are_ours()) return;
-  const Term message = peer_message(context.self(), tuple(atom("departed"), to_term(gone)));
+  const Term message = tuple(atom("departed"), to_term(gone));
   for (const Term& node : claims_.nodes())
-    if (ring_.is_up(node)) context.send_noconnect(tuple(kPeerName, node), message);
+    if (ring_.is_up(node)) send_to_peer(context, node, message);
   settings_.nano_ring->forget_departed(context, {gone.begin(), gone.end()});
 }
 
@@ -599,7 +592,9 @@ Term ViewDriver::serving_behind_broken_link() const {
 }
 
 void ViewDriver::remove(ProcessContext& context, const Term& node) {
-  if (!ring_.is_up(node)) settings_.nano_ring->remove_by_force(context, node);
+  if (ring_.is_up(node)) return;
+  settings_.nano_ring->input(context,
+                             [node](Membership& core, Time now) { core.remove_member(node, now); });
 }
 
 void ViewDriver::bootstrap(ProcessContext& context) {

@@ -111,31 +111,21 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   // Any process may call it. `content` is as for ViewFile::written().
   void file_written(ProcessContext&, const std::optional<Bytes>& content);
   // This member's disk is an old copy, as `witness` shows. It does nothing once there is a view.
-  void distrust_disk(const std::string& witness);
+  void distrust_disk(const std::string& witness) { witness_of_old_disk_ = witness; }
 
   // ---- other clusters (cluster_claims.h) ------------------------------------------------------
+  const ClusterClaims& claims() const { return claims_; }
   ClusterClaim claim() const { return claims_.claim(); }
   Kinship kinship_of(const Term& node) const override;
   const NodeSet& foreign() const { return claims_.foreign(); }
-  std::optional<ClusterClaims::OtherCluster> older_cluster() const {
-    return claims_.older_cluster();
-  }
   bool is_yielding() const { return claims_.is_yielding(); }
-  // Tells whether a member of a younger cluster yields or is about to, so its states are to come.
-  bool expects_states() const { return claims_.expects_states(); }
-  // Tells whether a member of another cluster is connected, whether it is up or not.
-  bool knows_other_cluster() const { return claims_.knows_other_cluster(); }
-  // The same for a member of ours that uses another store.
+  // Tells whether a member of ours that uses another store is connected, whether it is up or not.
   bool knows_other_store() const;
-  // Tells whether another member of this cluster is up and still serves.
-  bool has_serving_sibling() const { return claims_.has_serving_sibling(); }
-  bool may_merge_with(const Term& node) const { return claims_.may_merge_with(node); }
   // Returns the members of other clusters that will not merge with this one.
   NodeSet unrelated() const { return claims_.unrelated(); }
   bool stays_apart(const Term& node) const {
-    return foreign().contains(node) && !may_merge_with(node);
+    return foreign().contains(node) && !claims_.may_merge_with(node);
   }
-  bool knows_voter() const { return claims_.knows_voter(); }
   ClusterId cluster_of(const Term& node) const { return claims_.cluster_of(node); }
   // This member is new, and joins neither of two clusters that stay apart.
   bool is_undecided() const { return claims_.is_undecided(); }
@@ -162,7 +152,6 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   };
   // The views follow at the next refresh().
   void policy_changed(ProcessContext&, PolicyChange);
-  bool is_founded(const Term& node) const { return claims_.is_founded(node); }
   LegacyMembers legacy_members() const;
   const Departures& departures() const { return departures_; }
 

@@ -16,7 +16,6 @@
 #include <memory>
 #include <vector>
 
-#include "cluster/gossip/ring_view.h"
 #include "placement/manager/static_children.h"
 
 namespace supervisorring {

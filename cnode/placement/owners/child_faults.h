@@ -117,7 +117,6 @@ class ChildFaults : public PeerTopic, public FaultListener {
 
   // From SpecStore. `name` is {Supervisor, Id, Token}.
   void changed(const Term& name, const std::optional<Term>& value) override;
-  Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
   void tick(ProcessContext&) override;
 
  private:

@@ -22,16 +22,6 @@ bool is_drain_value(const Term& value) {
 
 }  // namespace
 
-Draining::Draining(const RingView& ring, const MemberSettings& settings, const Peers& peers,
-                   const CurrentView& views, const Supervisors& supervisors, MoveRate& move_rate)
-    : ring_(ring),
-      settings_(settings),
-      peers_(peers),
-      views_(views),
-      supervisors_(supervisors),
-      move_rate_(move_rate),
-      drains_(ring.self(), atom("false")) {}
-
 // ---- asking ---------------------------------------------------------------------------------
 
 bool Draining::in_effect(const Term& node) const {
@@ -153,13 +143,7 @@ Term Draining::cordon(ProcessContext& context) {
   Term why = said(ring_.self()) ? Term::nil() : refusal(context);
   if (why.is_nil() && views_.has_older_members()) why = atom("older_members");
   if (!why.is_nil()) return error_answer(std::move(why));
-  note_.clear();
-  move_rate_.limit(std::nullopt, context.time().now);
-  forget_asked();
-  if (!drains_.set_own(atom("cordoned"))) return atom("ok");
-  context.log(LogLevel::notice, "this node is asked to be cordoned");
-  changed(context);
-  return atom("ok");
+  return ask_for(context, atom("cordoned"), "this node is asked to be cordoned");
 }
 
 void Draining::end_cordon(ProcessContext& context, const std::string& why) {
@@ -192,11 +176,16 @@ void Draining::database_is_back(ProcessContext& context) {
 }
 
 Term Draining::undrain(ProcessContext& context) {
+  return ask_for(context, atom("false"), "this node is asked to own children again");
+}
+
+// The operator wants a value other than `true`.
+Term Draining::ask_for(ProcessContext& context, const Term& value, const char* log_line) {
   note_.clear();
   move_rate_.limit(std::nullopt, context.time().now);
   forget_asked();
-  if (!drains_.set_own(atom("false"))) return atom("ok");
-  context.log(LogLevel::notice, "this node is asked to own children again");
+  if (!drains_.set_own(value)) return atom("ok");
+  context.log(LogLevel::notice, log_line);
   changed(context);
   return atom("ok");
 }

@@ -29,22 +29,28 @@ struct Supervisors;
 class Draining : public PeerTopic {
  public:
   Draining(const RingView& ring, const MemberSettings& settings, const Peers& peers,
-           const CurrentView& views, const Supervisors& supervisors, MoveRate& move_rate);
+           const CurrentView& views, const Supervisors& supervisors, MoveRate& move_rate)
+      : ring_(ring),
+        settings_(settings),
+        peers_(peers),
+        views_(views),
+        supervisors_(supervisors),
+        move_rate_(move_rate),
+        drains_(ring.self(), atom("false")) {}
   // Call it once, before any other method. The resolver is not owned.
   void connect(OwnerResolver& resolver) { resolver_ = &resolver; }
 
   // ---- asking -------------------------------------------------------------------------------
   // A member is drained, or was at the last refresh().
   bool any() const { return drains_.any() || !in_effect_.empty(); }
-  bool said(const Term& node) const {
-    return !drains_.of(node).is_atom("false");
-  }  // drained or cordoned
+  // It is drained or cordoned.
+  bool said(const Term& node) const { return !drains_.of(node).is_atom("false"); }
   bool is_cordoned(const Term& node) const { return drains_.of(node).is_atom("cordoned"); }
   bool any_cordoned() const;
   // The drained or cordoned members that are up and own nothing, by name.
   const std::vector<Term>& in_effect() const { return in_effect_; }
   bool in_effect(const Term& node) const;
-  bool self_drained() const { return is_true(drains_.own().value); }
+  bool self_drained() const { return drains_.own().value.is_atom("true"); }
   // Why this member's drain ended without undrain(); empty: it did not.
   const std::string& note() const { return note_; }
   std::optional<Term::Pair> entry() const override;
@@ -70,8 +76,8 @@ class Draining : public PeerTopic {
   void database_is_back(ProcessContext&);
 
  private:
-  static bool is_true(const Term& value) { return value.is_atom("true"); }
   Term refusal(ProcessContext&) const;  // []: it may be drained
+  Term ask_for(ProcessContext&, const Term& value, const char* log_line);
   void changed(ProcessContext&);
   void forget_asked();
 

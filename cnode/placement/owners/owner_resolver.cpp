@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "cluster/member/node_names.h"
-#include "cluster/member/peer_messages.h"
 #include "cluster/member/requests.h"
 #include "placement/membership/view_driver.h"
 #include "placement/owners/child_faults.h"
@@ -168,8 +167,7 @@ std::shared_ptr<const Ring> OwnerResolver::agreed_ring(SupervisorState& sup) {
   const View* const view = views_.view();
   if (!view) return nullptr;
   // A member that stands aside with no children takes no part in views, so its last one is stale.
-  const bool holds_any = sup.local && sup.local->size() > 0;
-  if (!ring_.is_up(ring_.self()) && !ring_.leaving() && !holds_any) return nullptr;
+  if (!ring_.is_up(ring_.self()) && !ring_.leaving() && !sup.holds_children()) return nullptr;
   Owners& owners = sup.owners;
   if (std::exchange(owners.view, view->number) == view->number) return owners.agreed;
   const std::vector<Term> weighted = view->owners(sup.name);
@@ -315,30 +313,21 @@ void OwnerResolver::on_runs(const Term& node, const PeerRuns& news) {
 
 void OwnerResolver::is_legacy(const Term& node) {
   is(node, MemberKind::foreign);
-  forget_said(node);
+  facts_ += said_.erase(node);
   asked_at_.reset();
 }
-
-void OwnerResolver::forget_said(const Term& node) { facts_ += said_.erase(node); }
 
 // What a node has said counts while it is a member or connected.
 void OwnerResolver::forget_strangers(ProcessContext& context) {
   if (forgot_at_ && context.time().now - *forgot_at_ < kForgetStrangersInterval) return;
   forgot_at_ = context.time().now;
   const auto stranger = [this](const Term& node) {
-    return !peers_.connected.contains(node) && node != ring_.self() &&
-           !std::ranges::binary_search(ring_.nodes(), node, precedes);
+    return !peers_.connected.contains(node) && node != ring_.self() && !ring_.is_member(node);
   };
   draining_.forget_if(stranger);
   weights_.forget_if(stranger);
-  std::vector<Term> gone;
-  for (const auto& [node, kind] : kinds_)
-    if (stranger(node)) gone.push_back(node);
-  for (const Term& node : gone) {
-    kinds_.erase(node);
-    forget_said(node);
-    ++facts_;
-  }
+  const auto is_of_stranger = [&](const auto& each) { return stranger(each.first); };
+  facts_ += std::erase_if(kinds_, is_of_stranger) + std::erase_if(said_, is_of_stranger);
   tell_of_absent(context);
 }
 
@@ -351,7 +340,7 @@ void OwnerResolver::tell_of_absent(ProcessContext& context) {
       if (const PeerInfo* const peer = peers_.find(node);
           peer && peer->hello && !peer->hello->runs(sup->name) && owners && owners->has(node))
         absent.push_back(node);
-    std::string now = absent.empty() ? "" : names(absent);
+    std::string now = names(absent);
     Owners& known = sup->owners;
     if (now == known.absent && now != known.told_absent) {
       known.told_absent = now;
@@ -427,7 +416,7 @@ void OwnerResolver::tell_host(SupervisorState& sup) {
   const Term key = tuple(atom("owners"), sup.name);
   // Requests find their way from any member, so callers may go by gossip until the view follows.
   // But gossip may soon list a member of another cluster, which would serve them from its store.
-  const bool trusts_gossip = !views_.knows_other_cluster() && !views_.knows_other_store();
+  const bool trusts_gossip = !views_.claims().knows_other_cluster() && !views_.knows_other_store();
   const View* const view = trusts_gossip ? views_.view() : nullptr;
   const bool lags = view && std::ranges::any_of(ring_.up(), [&](const Term& node) {
                       return !view->find(node) && !views_.stays_out(node);
@@ -472,18 +461,18 @@ void OwnerResolver::ask_legacy(ProcessContext& context) {
     if (!any_set(*sup)) continue;
     for (const Term& node : ring_.up()) {
       if (node == context.node_name() || kind_of(node) != MemberKind::foreign) continue;
-      context.erpc(
-          node, atom("erlang"), atom("whereis"), {name_of_child_manager(sup->name)}, kLegacyAnswer,
-          [this, supervisor = sup->name, node](ProcessContext& later, CallResult answer) {
-            if (kind_of(node) != MemberKind::foreign || !ring_.is_up(node)) return;
-            const auto [known, first] = legacy_runs_.try_emplace(
-                {std::string(supervisor.atom_name()), std::string(node.atom_name())}, false);
-            // Without an answer, what was known counts.
-            const bool runs = answer.ok ? answer.value.is_pid() : known->second;
-            if (std::exchange(known->second, runs) == runs && !first) return;
-            ++facts_;
-            refresh(later);
-          });
+      context.erpc(node, atom("erlang"), atom("whereis"), {name_of_child_manager(sup->name)},
+                   kLegacyAnswer,
+                   [this, supervisor = sup->name, node](ProcessContext& later, CallResult answer) {
+                     if (kind_of(node) != MemberKind::foreign || !ring_.is_up(node)) return;
+                     const auto [known, first] =
+                         legacy_runs_.try_emplace({key_of(supervisor), key_of(node)}, false);
+                     // Without an answer, what was known counts.
+                     const bool runs = answer.ok ? answer.value.is_pid() : known->second;
+                     if (std::exchange(known->second, runs) == runs && !first) return;
+                     ++facts_;
+                     refresh(later);
+                   });
     }
   }
 }

@@ -157,7 +157,6 @@ class OwnerResolver {
   void refresh_owners(SupervisorState&);
   void decide_again(ProcessContext&, SupervisorState&, bool others_own);
   void is(const Term& node, MemberKind kind);
-  void forget_said(const Term& node);
   std::string note(SupervisorState&);
   void report(ProcessContext&, SupervisorState&);
   void tell_host(SupervisorState&);

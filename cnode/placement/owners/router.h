@@ -6,6 +6,8 @@
 
 #include <deque>
 #include <functional>
+#include <list>
+#include <memory>
 
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/current_view.h"
@@ -19,6 +21,28 @@ struct SupervisorState;
 // This is below the time for which callers wait, so that no request runs after its caller gave up.
 inline constexpr Duration kRouteTimeout = std::chrono::seconds(9);
 inline constexpr Duration kLookupTimeout = std::chrono::milliseconds(4'500);
+
+// RepeatableCalls: calls that fail with `noconnection` as soon as their member is declared down.
+//
+// The connection to a member that hangs stays open for a minute. The member may still serve such a
+// call when it resumes, so this is only for requests that are safe to make twice.
+class RepeatableCalls {
+ public:
+  // Works like ProcessContext::call(). `to` is a pid or {Name, Node}.
+  void call(ProcessContext&, const Term& to, const Term& request, Duration timeout,
+            CallContinuation then);
+  // Returns the continuation for a request of any other kind to that node.
+  CallContinuation guard(ProcessContext&, const Term& node, CallContinuation then);
+  // Fails the calls to members that are neither up nor in the view.
+  void fail_unless_member(ProcessContext&, const RingView&, const View&);
+
+ private:
+  struct Call {
+    Term caller, node;
+    CallContinuation then;  // It is empty once it has run.
+  };
+  const std::shared_ptr<std::list<Call>> open_ = std::make_shared<std::list<Call>>();
+};
 
 class Router {
  public:

@@ -19,7 +19,6 @@
 #include "placement/owners/beam_definitions.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/recent_pids.h"
-#include "placement/owners/repeatable_calls.h"
 #include "placement/owners/router.h"
 #include "placement/stats/server_stats.h"
 #include "storage/interface/spec_source.h"
@@ -131,6 +130,7 @@ struct SupervisorState {
   }
 
   bool runs() const { return phase == SupervisorPhase::running; }
+  bool holds_children() const { return local && local->size() > 0; }
   // A child on demand is in no list, unless the supervisor had it before it got that flag.
   bool is_unlisted(const Term& id) const { return flags.on_demand && !list->keeps(id); }
   bool is_static(const Term& id) const { return static_children.contains(id); }

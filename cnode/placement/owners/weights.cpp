@@ -20,9 +20,6 @@ Result<std::vector<MemberWord>> read_weights(const Term& said) {
 
 }  // namespace
 
-Weights::Weights(const RingView& ring, const MemberSettings& settings)
-    : settings_(settings), words_(ring.self(), integer(1)) {}
-
 // What a predecessor of this program has heard: until members say it again, children stay.
 void Weights::started() {
   const Term* const kept = settings_.host->kept(kWeightsKey);

@@ -17,7 +17,8 @@ namespace supervisorring {
 
 class Weights : public PeerTopic {
  public:
-  Weights(const RingView& ring, const MemberSettings& settings);
+  Weights(const RingView& ring, const MemberSettings& settings)
+      : settings_(settings), words_(ring.self(), integer(1)) {}
 
   // Of this member, before the node starts. REQUIRES: 1 to kMaxWeight
   void set_own(unsigned weight) { words_.set_own(integer(weight)); }

@@ -21,7 +21,6 @@ namespace supervisorring {
 class ServerFailures {
  public:
   static constexpr Duration kRemembered = FailureStreaks::kRemembered;
-  static constexpr std::size_t kMaxIds = FailureStreaks::kMaxIds;
 
   struct Crashes {
     std::uint64_t count = 0;

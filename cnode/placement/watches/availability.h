@@ -30,7 +30,6 @@ class Availability final : public PeerTopic {
   // Returns "" if calls are served.
   std::string why_not(Instant now) const;
 
-  Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
   void tick(ProcessContext&) override;
 
  private:

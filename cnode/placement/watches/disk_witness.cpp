@@ -1,8 +1,6 @@
 #include "placement/watches/disk_witness.h"
 
 #include "cluster/crdt/mutation.h"
-#include "cluster/member/peer_messages.h"
-#include "cluster/member/requests.h"
 #include "storage/stores.h"
 
 namespace supervisorring {
@@ -78,7 +76,7 @@ void DiskWitness::announce(ProcessContext& context) {
   const Term body = tuple(atom("marks"), to_term(DiskMarks{{record.replica, mark}}));
   for (auto& [node, told] : told_)
     if (views_.view()->find(node) != nullptr && std::exchange(told, mark) != mark)
-      context.send_noconnect(tuple(kPeerName, node), peer_message(context.self(), body));
+      send_to_peer(context, node, body);
 }
 
 // One disk may have had writes that were never acknowledged, but not a majority of them.

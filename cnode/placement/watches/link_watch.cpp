@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "cluster/member/nano_ring.h"
-#include "cluster/member/requests.h"
 #include "storage/stores.h"
 
 namespace supervisorring {
@@ -13,8 +12,7 @@ namespace {
 constexpr const char* kLinksTopic = "links";
 
 void send_about_links(ProcessContext& context, const Term& node, const Term& message) {
-  context.send_noconnect(tuple(kPeerName, node),
-                         peer_message(context.self(), tuple(atom(kLinksTopic), message)));
+  send_to_peer(context, node, tuple(atom(kLinksTopic), message));
 }
 
 std::string describe_links(const std::vector<BrokenLink>& links) {
@@ -133,7 +131,8 @@ void LinkWatch::reconnect(ProcessContext& context) {
 void LinkWatch::publish(ProcessContext& context) {
   if (published_ != links_.exclusion()) {
     published_ = links_.exclusion();
-    settings_.nano_ring->exclude(context, published_);
+    settings_.nano_ring->input(
+        context, [exclusion = published_](Membership& core, Time) { core.exclude(exclusion); });
   }
   const std::string note = describe_links(links_.broken());
   if (std::exchange(note_, note) == note) return;

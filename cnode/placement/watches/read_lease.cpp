@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "cluster/crdt/mutation.h"
-#include "cluster/member/requests.h"
 #include "placement/owners/supervisors.h"
 #include "storage/stores.h"
 
@@ -14,10 +13,6 @@ namespace {
 // The clocks of two machines may run at slightly different rates.
 constexpr Duration kMargin = std::chrono::milliseconds(100);
 constexpr Instant kNoLease = Instant::min(), kUnlimited = Instant::max();
-
-void send_about_lease(ProcessContext& context, const Term& node, const Term& body) {
-  context.send_noconnect(tuple(kPeerName, node), peer_message(context.self(), body));
-}
 
 }  // namespace
 
@@ -41,7 +36,7 @@ std::optional<Result<bool>> ReadLease::handle(ProcessContext& context, const Ter
 
 void ReadLease::give(ProcessContext& context, const Term& node, const Term& asked_at) {
   given_until_.insert_or_assign(node, context.time().now + kGrant);
-  send_about_lease(context, node, tuple(atom("granted"), asked_at));
+  send_to_peer(context, node, tuple(atom("granted"), asked_at));
   if (views_.lease_holders().insert(node).second) views_.refresh(context);
 }
 
@@ -67,7 +62,7 @@ void ReadLease::ask(ProcessContext& context) {
                              integer(asked_at_.time_since_epoch().count()));
   for (const Term& node : grantors().voters)
     if (const PeerInfo* const peer = peers_.find(node); peer && peer->release >= kThisRelease)
-      if (views_.knows_views(node)) send_about_lease(context, node, request);
+      if (views_.knows_views(node)) send_to_peer(context, node, request);
 }
 
 WriteQuorum ReadLease::grantors() const {
@@ -107,7 +102,7 @@ Instant ReadLease::end_of_grants() const {
 bool ReadLease::has_replaced_servers() const {
   return std::ranges::any_of(supervisors_, [this](const auto& each) {
     const SupervisorState& sup = *each.second;
-    return sup.flags.on_demand && sup.manager && sup.local && sup.local->size() > 0 &&
+    return sup.flags.on_demand && sup.manager && sup.holds_children() &&
            (sup.times_fenced != views_.times_fenced() || sup.manager->endings().has_deposed());
   });
 }

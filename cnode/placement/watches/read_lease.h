@@ -33,7 +33,6 @@ class ReadLease final : public PeerTopic {
   // Call it after each change of the view, of a connection or of the database's session.
   void refresh(ProcessContext&);
 
-  Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override;
   void tick(ProcessContext&) override;

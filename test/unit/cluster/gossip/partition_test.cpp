@@ -41,8 +41,9 @@ using MinorityOfVoters = ring_test::RingCluster;
 TEST_F(MinorityOfVoters, IsNotLoggedAsALackOfMembers) {
   start_ring({kA, kB, kC});
   net.run(kA, [this](ProcessContext& context) {
-    members[kA].ring->partitions_are(context, PartitionPolicy::quorum);
-    members[kA].ring->majority_is(context, Majority::absent);
+    NanoRing& ring = *members[kA].ring;
+    ring.input(context, [](Membership& it, Time) { it.partitions_are(PartitionPolicy::quorum); });
+    ring.input(context, [](Membership& it, Time) { it.majority_is(Majority::absent); });
   });
   net.advance(milliseconds(10));
   EXPECT_TRUE(net.logged(kA, "in a minority: too few voters of its cluster are up"));

@@ -97,7 +97,7 @@ TEST_F(ServerFailuresTest, OneIdThatCannotSaveCountsAmongManyThatCan) {
 
 TEST_F(ServerFailuresTest, TheNumberOfIdsIsBounded) {
   crash(5'000, 1, 0);
-  EXPECT_EQ(failing(), static_cast<std::int64_t>(ServerFailures::kMaxIds));
+  EXPECT_EQ(failing(), static_cast<std::int64_t>(FailureStreaks::kMaxIds));
 }
 
 }  // namespace

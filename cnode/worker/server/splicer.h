@@ -1,6 +1,6 @@
 // Splicer: turns the successive records of one server into what it sends to the store. A large
 // record that has changed little becomes a delta. Checkpoints are always saved whole.
-// erl/server/supervisorring_splicer.erl is the same on a BEAM.
+// erl/server/supervisorring_write.erl is the same on a BEAM.
 //
 // It compares each encoded record with the previous one. A delta consists of ranges of the old
 // record and new bytes (otp/util/delta.h), so it stays small when changes lie far apart or shift

@@ -23,7 +23,7 @@ void EpmdClient::open() {
   state_ = State::opening;
   reader_ = EpmdAliveReader();
   connection_ = kernel_.connections.new_id();
-  deadline_ = kernel_.time.now + (kernel_.config.node_port == 0 ? kEpmdTimeout : kEpmdIsSilent);
+  deadline_ = kernel_.time.now + patience();
   kernel_.effects.emplace_back(
       OpenConnection{connection_, kernel_.config.epmd_host, kernel_.config.epmd_port, true});
 }
@@ -104,8 +104,11 @@ void EpmdClient::handle_timeout() {
   if (!deadline_ || *deadline_ > kernel_.time.now) return;
   if (state_ == State::waiting) return open();
   try_again("no answer from " + address() + " within " +
-            std::to_string(std::chrono::duration_cast<std::chrono::seconds>(kEpmdTimeout).count()) +
-            " s");
+            std::to_string(patience() / std::chrono::seconds(1)) + " s");
+}
+
+Duration EpmdClient::patience() const {
+  return kernel_.config.node_port == 0 ? kEpmdTimeout : kEpmdIsSilent;
 }
 
 }  // namespace supervisorring

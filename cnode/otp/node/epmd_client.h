@@ -36,6 +36,7 @@ class EpmdClient {
   enum class State { idle, opening, asking, registered, waiting };
 
   void open();
+  Duration patience() const;
   void handle_answer(const EpmdAliveAnswer& answer);
   void try_again(const std::string& why);
   void close();

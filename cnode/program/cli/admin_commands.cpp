@@ -21,7 +21,8 @@ using WhyNot = std::function<Refusal(const Term& why)>;  // of {error, Why}
 Term answer_to(AdminClient& client, const std::string& command, const std::vector<Term>& arguments,
                const WhyNot& why_not = as_it_says) {
   Term answer = client.request(command, arguments);
-  if (!arguments.empty()) client.require_supervisor(answer, arguments[0]);
+  // A function with several arguments takes the supervisor first.
+  if (arguments.size() > 1) client.require_supervisor(answer, arguments[0]);
   refuse_badrpc(answer, command + "/" + std::to_string(arguments.size()));
   if (answer.is_tagged("error", 2)) throw why_not(answer[1]);
   return answer;
@@ -210,10 +211,9 @@ void drain(const DrainOptions& how) {
   const AdminOptions& options = how.node;
   AdminClient client(options);
   const Term rate = how.rate > 0 ? list({tuple(atom("rate"), integer(how.rate))}) : Term::nil();
-  const Term answer = client.request("drain", {rate});
-  refuse_badrpc(answer, "drain/1");
-  if (answer.is_tagged("error", 2))
-    throw Refusal{ExitStatus::not_drained, why_not_drained(options.name, answer[1])};
+  answer_to(client, "drain", {rate}, [&](const Term& why) {
+    return Refusal{ExitStatus::not_drained, why_not_drained(options.name, why)};
+  });
   std::cout << options.name << " is drained: it owns no children\n" << std::flush;
   const auto until = Clock::now() + how.wait;
   for (auto next_line = Clock::now() + kProgress; how.wait.count() > 0;) {

@@ -158,7 +158,7 @@ std::vector<Term> children_without_owner(OwnerResolver& resolver, const ViewDriv
     for (const Term& child : list.elements())
       if (child.is_tuple(4)) listed.insert(child[0]);
   std::vector<Term> children;
-  for (const Term& id : sup.manager->report().known_ids(SIZE_MAX))
+  for (const Term& id : sup.manager->report().known_ids(PTRDIFF_MAX))
     if (const SharedSpec spec = sup.manager->names().spec_of(id); spec && !listed.contains(id))
       children.push_back(
           as_listed(*spec, is_terminated(views, sup, id) ? "undefined" : "restarting"));

@@ -37,7 +37,6 @@ class UnownedData final : public PeerTopic {
   // Answers as MessageEditor::edit() does, in any process.
   void edit_messages(ProcessContext&, const ChildKey&, const TableChange&, const TermAnswer&);
 
-  Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
   void tick(ProcessContext&) override;
 
  private:

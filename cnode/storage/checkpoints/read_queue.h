@@ -1,7 +1,8 @@
 // ReadQueue: holds the requests to the embedded store until this member's replica may be read.
 //
 // A request runs when the store is available, its barrier has passed, and the repair of its child's
-// lost records has ended. The requests of one child run in their order.
+// lost records has ended. The requests of one child run in their order. FoundingGate, below, holds
+// them before that.
 #pragma once
 
 #include <deque>

@@ -312,7 +312,7 @@ void ReplicaDriver::drop_peer(const Term& node, Connected& known) {
 void ReplicaDriver::refresh_members() {
   const View* const view = views_.view();
   const auto belongs = [&](const Term& node) {
-    return std::ranges::binary_search(ring_.nodes(), node, precedes) || (view && view->find(node));
+    return ring_.is_member(node) || (view && view->find(node));
   };
   for (auto& [node, known] : connected_) {
     if (known.is_peer || !belongs(node) || !(belongs(ring_.self()) || ring_.leaving()) ||

@@ -41,7 +41,6 @@ class Database final : public PeerTopic, private postgres::Session::Listener {
   std::size_t rewinds() const { return rewinds_; }
 
   std::optional<Term::Pair> entry() const override { return Term::Pair{atom("store"), name()}; }
-  Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
   void tick(ProcessContext&) override;
 
   postgres::Session session, scans, backup;

@@ -122,9 +122,8 @@ void PeerProcess::tell_gate(const Term& node) {
 
 void PeerProcess::tick(ProcessContext& context) {
   if (!all_known_) refresh_all(context);
-  std::erase_if(parts_.peers.left, [this](const Term& node) {
-    return !std::ranges::binary_search(parts_.ring.nodes(), node, precedes);
-  });
+  std::erase_if(parts_.peers.left,
+                [this](const Term& node) { return !parts_.ring.is_member(node); });
   for (PeerTopic* topic : parts_.topics) topic->tick(context);
   parts_.native.look_at_callbacks(context);
   for (const auto& [name, sup] : parts_.supervisors)

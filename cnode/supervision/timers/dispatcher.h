@@ -64,7 +64,6 @@ class Dispatcher final : public PeerTopic {
   std::vector<Term::Pair> figures(const Term& name) const { return census_.figures(name); }
   PeerTopic& census() { return census_; }
 
-  Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
   std::optional<Result<bool>> handle(ProcessContext&, const Term&, const Term& body) override;
   void tick(ProcessContext&) override;
   void gone(ProcessContext& context, const Term& node) override { suspects_.gone(context, node); }

@@ -12,11 +12,14 @@
 #include "supervision/timers/activation_guard.h"
 #include "supervision/timers/sender_cache.h"
 #include "supervisorring/external_format.h"
+#include "term_test_kit.h"
 #include "test_paths.h"
 #include "worker/server/message_table.h"
 
 namespace supervisorring::messages_test {
 namespace {
+
+using test::T;
 
 using std::chrono::milliseconds;
 using std::chrono::minutes;

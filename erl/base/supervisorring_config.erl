@@ -3,7 +3,7 @@
 -module(supervisorring_config).
 
 -export([role/0, version/0, program/0, program_args/0, program_env/0, join/0, log_level/0,
-         leave_timeout_ms/0, has_quorum/0, joins_connected/0, worker_process_args/0]).
+         leave_timeout_ms/0, may_need_quorum/0, joins_connected/0, worker_process_args/0]).
 
 -define(APP, supervisorring).
 
@@ -88,10 +88,10 @@ log_level() ->
         {Level, _} -> Level
     end.
 
-%% Whether a minority stands down in a partition.
--spec has_quorum() -> boolean().
-has_quorum() ->
-    setting(partitions) =:= quorum.
+%% Whether a minority may stand down in a partition. Without the setting, the program decides.
+-spec may_need_quorum() -> boolean().
+may_need_quorum() ->
+    setting(partitions) =/= keep_all.
 
 %% Members to join the ring by; none for a node without a name, which nobody could reach.
 -spec join() -> [node()].

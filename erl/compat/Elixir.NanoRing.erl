@@ -38,7 +38,7 @@ add_node(Node) when is_binary(Node) -> add_node(binary_to_atom(Node));
 add_node(Node) when is_atom(Node) -> change(add_node, Node).
 
 %% @doc Removes a node from the ring. When it learns of that it deletes its ring file and stops.
-%% Under `partitions: :quorum' it is refused on a member that is in a minority.
+%% A member that has stood down in a minority refuses it.
 -spec del_node(node() | binary()) -> ok | {error, {minority, Up :: [node()], Members :: [node()]}}.
 del_node(Node) when is_binary(Node) -> del_node(binary_to_atom(Node));
 del_node(Node) when is_atom(Node) -> change(del_node, Node).
@@ -46,7 +46,7 @@ del_node(Node) when is_atom(Node) -> change(del_node, Node).
 %% The original's cast, which has no answer. Where there can be a refusal the program is asked, and
 %% for both, so that they keep their order.
 change(Function, Node) ->
-    case supervisorring_app:ensure_member() andalso supervisorring_config:has_quorum() of
+    case supervisorring_app:ensure_member() andalso supervisorring_config:may_need_quorum() of
         true -> supervisorring_inputs:request(Function, [Node]);
         false -> gen_server:cast(?MODULE, {Function, Node})
     end.

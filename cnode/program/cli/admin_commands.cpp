@@ -201,7 +201,8 @@ void remove(const AdminOptions& options, const std::string& member, Force force)
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
     status = client.request("status", {});
     if (!lists("voters") || std::chrono::steady_clock::now() < until) continue;
-    std::cerr << "warning: " << member << " is a voter until the others have a quorum\n";
+    std::cerr << "warning: " << member << " is still a voter, because the others have no quorum. "
+              << "Use remove --force for each voter that is gone for good\n";
     return;
   }
   std::cout << member << " is removed from the ring; if it still runs somewhere, it ends\n";

@@ -17,7 +17,7 @@ suite() -> [{timetrap, {seconds, 90}}].
 all() ->
     [connected_nodes_are_founded_by_one_command, a_release_needs_its_data_dir,
      a_child_that_restores_waits_for_the_founding, missing_tables_need_the_command,
-     a_killed_node_keeps_its_dynamic_children].
+     a_killed_node_keeps_its_dynamic_children, a_minority_says_that_it_removes_nobody].
 
 connected_nodes_are_founded_by_one_command(_Config) ->
     Boot = fun(Name, Earlier) -> Earlier ++ [release(Name, Earlier, #{})] end,
@@ -100,6 +100,27 @@ a_killed_node_keeps_its_dynamic_children(_Config) ->
         lists:sort([Id || {Id, _, _, _} <- supervisorring:which_children(plain)])
     end,
     eventually:eventually(Again, Running, Ids, ?MS).
+
+%% Without the setting `partitions', a removal that the ring refused was answered with `ok'.
+a_minority_says_that_it_removes_nobody(_Config) ->
+    Boot = fun(Name, Earlier) -> Earlier ++ [release(Name, Earlier, #{})] end,
+    [#{node := Node} = Survivor | Lost] = Members = lists:foldl(Boot, [], ["a", "b", "c"]),
+    lists:foreach(fun embedded_kit:supervise/1, Members),
+    dropin_kit:await_up(Members),
+    {0, _} = command(Node, ["bootstrap"]),
+    [eventually(fun() -> length(status(Member, voters)) end, 3, ?MS) || Member <- Members],
+    ring_cluster:kill_together(Lost),
+    eventually(fun() -> has(ring_cluster:status(Node), "1 of 3 voters is up") end, true, ?MS),
+
+    [First, Second] = [atom_to_list(Each) || #{node := Each} <- Lost],
+    ?assertMatch({error, {minority, [Node], _}},
+                 in(Survivor, fun() -> 'Elixir.NanoRing':del_node(list_to_atom(First)) end)),
+    {1, Refusal} = command(Node, ["remove", First]),
+    ?assert(has(Refusal, "remove them with --force")),
+    {0, Warning} = command(Node, ["remove", "--force", "--timeout", "3s", First]),
+    ?assert(has(Warning, "is still a voter.*each voter that is gone for good")),
+    {0, _} = command(Node, ["remove", "--force", Second]),
+    ?assertEqual(1, call(Survivor, invoice, {add, 1})).
 
 release(Name, Connected, Env) ->
     Root = ring_cluster:data_dir(Name) ++ "-release",

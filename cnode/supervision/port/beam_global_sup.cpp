@@ -1,6 +1,7 @@
 #include "supervision/port/beam_global_sup.h"
 
 #include "cluster/member/requests.h"
+#include "placement/owners/supervisors.h"
 
 namespace supervisorring {
 

@@ -2,6 +2,7 @@
 
 #include "api/rpc/answers.h"
 #include "cluster/member/peer_messages.h"
+#include "otp/supervisor/start_answer.h"
 #include "otp/supervisor/start_attempt.h"
 #include "otp/term/answer.h"
 #include "supervision/supervisor/change_request.h"
@@ -82,6 +83,13 @@ bool owner_keeps(const ChangeParts& parts, const Term& sup, const ChildSpec& chi
   return parts.peers.is_ours(*node, parts.views.view());
 }
 
+// A legacy member, or one of release 0.9, answers `already_started` to any repeat. The child of the
+// first attempt would then stay out of its list, so this member judges in place of that owner.
+bool judges_for_owner(const ChangeParts& parts, const Term& spec, const Term* owner) {
+  const PeerInfo* const peer = owner && is_repeat(spec) ? parts.peers.find(*owner) : nullptr;
+  return peer != nullptr && (!peer->hello || peer->release < kThisRelease);
+}
+
 // `spec` has the number of the attempt. A handler gets the spec as the user has `given` it.
 void api_start_child(ProcessContext& context, const ChangeParts& parts, const Term& sup,
                      const Term& spec, const Term& given, ApiAnswer then) {
@@ -98,7 +106,12 @@ void api_start_child(ProcessContext& context, const ChangeParts& parts, const Te
   change_at(context, parts, owner, sup,
             node ? asked_by_user(parts.peers, parts.views.view(), *node, request) : request,
             [=](ProcessContext& ctx, ApiResult answer) {
-              const Term* value = std::get_if<Term>(&answer);
+              Term* const value = std::get_if<Term>(&answer);
+              const StartAnswer found = value ? read_start_answer(*value) : StartAnswer{};
+              if (found.kind == StartAnswer::Kind::ran_already &&
+                  judges_for_owner(parts, spec, std::get_if<Term>(&owner)) &&
+                  awaits_listing(*parts.supervisors.find(sup), *child))
+                *value = ok_answer(found.pid);
               if (!value || !is_started(*value) || caller_writes_list(parts, sup))
                 return then(ctx, answer);
 

@@ -2,7 +2,8 @@
 //
 // The member that is lost may have made the change. So if the next one finds nothing left to do,
 // that is success. But a child that runs may be another caller's, which only its owner can tell
-// (spec_writer.h). A C node and a port program both repeat their changes here.
+// (spec_writer.h), or the caller's member for an older owner. A C node and a port program both
+// repeat their changes here.
 #pragma once
 
 #include "otp/node/node.h"

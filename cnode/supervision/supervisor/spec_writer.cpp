@@ -113,6 +113,11 @@ void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec
   before.list->add(context, listed ? *listed : *child, to_list, kept);
 }
 
+bool awaits_listing(const SupervisorState& sup, const ChildSpec& child) {
+  return child.restart != RestartType::temporary && !sup.list->keeps(child.id) && sup.manager &&
+         !sup.manager->names().spec_of(child.id);
+}
+
 Term answer_to_attempt(const SupervisorState& sup, const Term& spec, const Term& answer) {
   const StartAnswer found = read_start_answer(answer);
   if (found.kind != StartAnswer::Kind::ran_already || !is_repeat(spec)) return answer;
@@ -124,13 +129,11 @@ Term answer_to_attempt(const SupervisorState& sup, const Term& spec, const Term&
                ? ok_answer(found.pid)
                : answer;
 
-  // No other start has been answered for a child that has yet to get into its list.
   const auto running = sup.local->find(id);
   const auto checked = sup.list->parse(spec);
   const auto* const asked = std::get_if<ChildSpec>(&checked);
-  const bool is_unfinished = running && asked != nullptr && *asked == running->spec &&
-                             asked->restart != RestartType::temporary && !sup.list->keeps(id) &&
-                             sup.manager && !sup.manager->names().spec_of(id);
+  const bool is_unfinished =
+      running && asked != nullptr && *asked == running->spec && awaits_listing(sup, *asked);
   return is_unfinished ? ok_answer(found.pid) : answer;
 }
 

@@ -45,6 +45,10 @@ class SpecWriter {
   std::unordered_set<Term> warned_of_closure_;  // {Supervisor, Module}
 };
 
+// Tells whether a running child has yet to get into its list. No start has been answered for such
+// a child, so a repeated request may take it for its own.
+bool awaits_listing(const SupervisorState&, const ChildSpec&);
+
 // Takes the supervisor's answer to a start of `spec`. Returns {ok, Pid} in place of
 // `already_started` if an earlier attempt of the same request is known to have started that child.
 Term answer_to_attempt(const SupervisorState&, const Term& spec, const Term& answer);

@@ -20,7 +20,8 @@ all() ->
      a_node_that_stops_takes_the_time_it_is_given, the_command_leave_takes_a_beam_out,
      a_beam_on_which_the_application_has_not_started_says_so,
      the_program_dies_while_its_member_leaves, the_program_dies_in_the_middle_of_a_leave,
-     peers_take_over_when_the_lease_ends, a_legacy_owner_gets_a_request_that_it_knows].
+     peers_take_over_when_the_lease_ends, a_legacy_owner_gets_a_request_that_it_knows,
+     a_start_at_a_legacy_owner_outlives_the_program].
 
 members_share_children(_Config) ->
     [M1 | _] = Members = members(["share1", "share2", "share3"]),
@@ -90,6 +91,36 @@ a_legacy_owner_gets_a_request_that_it_knows(_Config) ->
                      supervisorring:start_child(plain, ?MIXED:counter(Id))),
         ?assertEqual(Supervisor, erpc:call(Old, erlang, whereis, [plain]))
     end).
+
+%% The repeated request found its own child, got `already_started', and left it out of the list.
+a_start_at_a_legacy_owner_outlives_the_program(_Config) ->
+    #{node := Old} = Legacy = ring_cluster:start_legacy("again1"),
+    Members = [Legacy, New] = [Legacy | members(["again2"], #{join => [Old]})],
+    await_up(Members),
+    start_mixed(Members),
+    await_one_of_each(Legacy, Members),
+    Ids = [list_to_atom("again" ++ integer_to_list(N)) || N <- lists:seq(1, 64)],
+    [Id | _] = in(New, fun() -> [Id || Id <- Ids, supervisorring:find(?MIXED, Id) =:= Old] end),
+
+    First = start_through_a_kill(New, Legacy, Id),
+    Pid = in(Legacy, fun() -> whereis(Id) end),
+    ?assertEqual({ok, Pid}, First),
+    ?assertMatch([{Id, _, _, _, _, _}], in(New, fun() -> ?MIXED:get_all() end)),
+    ?assertEqual({error, {already_started, Pid}}, start_through_a_kill(New, Legacy, Id)).
+
+%% Kills the caller's program while the owner has the request.
+start_through_a_kill(Caller, Owner, Id) ->
+    Test = self(),
+    in(Owner, fun() -> sys:suspend(?MIXED) end),
+    Start = fun() -> supervisorring:start_child(?MIXED, ?MIXED:counter(Id)) end,
+    spawn_link(fun() -> Test ! {started, in(Caller, Start)} end),
+    eventually(Owner, fun() ->
+        {messages, Messages} = process_info(whereis(?MIXED), messages),
+        [start || {'$gen_call', _, {start_child, _}} <- Messages]
+    end, [start], 10000),
+    kill_one(Caller, "KILL"),
+    in(Owner, fun() -> sys:resume(?MIXED) end),
+    receive {started, Answer} -> Answer end.
 
 %% 50 and 5 with DROPIN_KILLS=50.
 programs_killed_under_load(_Config) ->

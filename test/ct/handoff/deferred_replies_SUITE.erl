@@ -39,8 +39,13 @@ a_server_serves_until_its_reply_has_left(Config) ->
     on(Config, 70, fun(Ids) ->
         Callers = defer(Ids, fun(Id) -> call(Id, defer) end),
         drain(),
-        await_waiting(Ids),
-        [?assertEqual(2, call(Id, {run, [{add, 1}, answer]})) || Id <- Ids],
+        %% A handoff waits for ten seconds, which all calls in turn can exceed on a busy machine.
+        server_kit:in_parallel(length(?SUPS), fun(N) ->
+            {Sup, _, _} = lists:nth(N, ?SUPS),
+            OfSup = [Id || {Own, _} = Id <- Ids, Own =:= Sup],
+            await_waiting(OfSup),
+            [?assertEqual(2, call(Id, {run, [{add, 1}, answer]})) || Id <- OfSup]
+        end),
         ?assertEqual([2], lists:usort(await(Callers))),
         await_moved(Ids)
     end).

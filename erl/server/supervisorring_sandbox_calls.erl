@@ -53,8 +53,7 @@ whereis(Name, Scope) -> supervisorring_identity:self_if_own(?OWNER:whereis(Name,
 remove(Name, Scope) ->
     case ?OWNER:remove(Name, Scope) of
         has_messages ->
-            Callers = supervisorring_callers:own(),
-            remove_sender(?OWNER:activate(Name, Callers, none, infinity, Scope));
+            remove_sender(?OWNER:activate(Name, supervisorring_callers:own(), infinity, Scope));
         ok ->
             ok
     end.

@@ -209,7 +209,7 @@ emit_burial({Sup, Id}, {_Callback, Bytes, {FromOrName, Source}, Reason, _At}) ->
 %% An activation works for the callers of the row that causes it.
 at({Sup, _} = Name, Request, Row, #scope{servers = Servers} = Scope)
   when is_map_key(Sup, Servers) ->
-    case ?OWNER:activate(Name, ?ROWS:callers(Row), none, infinity, Scope) of
+    case ?OWNER:activate(Name, ?ROWS:callers(Row), infinity, Scope) of
         {ok, Pid} -> Request(Pid);
         {error, Reason} -> {unavailable, Reason}
     end;

@@ -8,7 +8,7 @@
 
 -include("supervisorring_test.hrl").
 
--export([start/2, stop/1, activate/5, cast/3, await/2, whereis/2]).
+-export([start/2, stop/1, activate/4, activate/5, cast/3, await/2, whereis/2]).
 -export([terminate_server/2, remove/2, allow/2, tables/1, table/2]).
 -export([restless/1, visited/2, next_time/2, due/3, passivate/3, note_use/2]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
@@ -52,6 +52,10 @@ start(Scope, PassivateAfter) ->
 stop(#scope{owner = Owner}) -> gen_server:stop(Owner).
 
 %% All other functions exit with {sandbox_ended, _} once the sandbox has ended.
+-spec activate(name(), Callers :: [pid()], timeout(), scope()) ->
+          {ok, pid()} | {error, Reason :: term()}.
+activate(Name, Callers, Timeout, Scope) -> activate(Name, Callers, none, Timeout, Scope).
+
 -spec activate(name(), Callers :: [pid()], supervisorring_meta:meta(), timeout(), scope()) ->
           {ok, pid()} | {error, Reason :: term()}.
 activate(Name, Callers, Meta, Timeout, Scope) ->

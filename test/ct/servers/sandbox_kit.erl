@@ -30,7 +30,7 @@ deliver(Case) ->
     end.
 
 activate(Name, Sandbox) ->
-    {ok, Pid} = supervisorring_sandbox_owner:activate(Name, [], none, infinity, Sandbox),
+    {ok, Pid} = supervisorring_sandbox_owner:activate(Name, [], infinity, Sandbox),
     Pid.
 
 passivate(Name, Sandbox) ->

@@ -4,7 +4,7 @@
 %% VM.
 -module(supervisorring_key).
 
--export([has_digest/1, check_id/1, check_idempotency_key/1, digest/2]).
+-export([has_digest/1, check_id/1, is_oversized/1, check_idempotency_key/1, digest/2]).
 
 -type format() :: 25 | 26.
 -type checked() :: ok | {error, {unsupported_term, Cause :: binary()}}.
@@ -14,7 +14,8 @@
 %% The port program refuses an id that is nested so deeply, or has a map more deeply inside.
 -define(MAX_ID_DEPTH, 9900).
 -define(MAX_MAP_DEPTH, 256).
-%% A saved reply cannot have a larger one. cnode/otp/term/extent.h has the same.
+%% The embedded store takes no larger ones. cnode/otp/term/extent.h has the same.
+-define(MAX_ID_MIB, 32).
 -define(MAX_IDEMPOTENCY_KEY_MIB, 64).
 
 %% Returns an error for an id that no member can place.
@@ -23,6 +24,16 @@ check_id(Id) ->
     try check_id(Id, 1)
     catch throw:Cause -> {error, {unsupported_term, Cause}}
     end.
+
+%% Whether the binaries of an id alone are too large for the embedded store.
+-spec is_oversized(term()) -> boolean().
+is_oversized(Id) -> binary_bytes(Id) > ?MAX_ID_MIB bsl 20.
+
+binary_bytes(Binary) when is_binary(Binary) -> byte_size(Binary);
+binary_bytes(Map) when is_map(Map) -> binary_bytes(maps:to_list(Map));
+binary_bytes(Tuple) when is_tuple(Tuple) -> binary_bytes(tuple_to_list(Tuple));
+binary_bytes([Head | Tail]) -> binary_bytes(Head) + binary_bytes(Tail);
+binary_bytes(_Leaf) -> 0.
 
 -spec check_idempotency_key(term()) -> checked().
 check_idempotency_key(Key) ->

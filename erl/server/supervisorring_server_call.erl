@@ -112,6 +112,7 @@ new_call(Sup, Id, Request, Deadline, Options) ->
                #{} -> supervisorring_meta:own()
            end,
     require(supervisorring_key:check_id(Id)),
+    check_size(Id),
     check_cycle(Blocked, {Sup, Id}),
     Call = #call{sup = Sup, id = Id, key = make_ref(), expires = Expires, keep = Expires,
                  save = maps:get(consistent, Options, false), is_alone = true, request = Request,
@@ -136,6 +137,13 @@ inner({Key, Keep}, Receipt, #call{expires = Expires} = Call) ->
 
 require(ok) -> ok;
 require({error, Reason}) -> fail(Reason).
+
+%% The owner checks this too, but to hash and copy such an id on the way there can take seconds. A
+%% client does not know the store.
+check_size(Id) ->
+    supervisorring_key:is_oversized(Id) andalso supervisorring_member:is_here()
+        andalso supervisorring_settings:get(store) =:= "embedded"
+        andalso fail({unsupported_term, <<"the id is refused, since it is larger than 32 MiB">>}).
 
 check_cycle([Target | _] = Cycle, Target) -> fail({call_cycle, Cycle ++ [Target]});
 check_cycle([_ | Blocked], Target) -> check_cycle(Blocked, Target);

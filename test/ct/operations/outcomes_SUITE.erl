@@ -124,6 +124,12 @@ a_huge_id_or_key_is_refused(Config) ->
         end,
         assert_has(Refusal(Huge(32), key), "the id .* larger than 32 MiB"),
         assert_has(Refusal(Id, Huge(64)), "the idempotency key .* larger than 64 MiB"),
+        %% A member refuses it before any waiting, so that a busy machine gives the same answer.
+        [?assertEqual(unsupported_term,
+                      try supervisorring:call(Sup, Each, get, 0)
+                      catch exit:{{Tag, _}, _} -> Tag; exit:{Other, _} -> Other
+                      end)
+         || Each <- [Huge(32), {id, Huge(32)}, [Huge(16), #{part => Huge(16)}]]],
         ?assertEqual(0, run(Id, []))
     end).
 

@@ -69,10 +69,6 @@ void api_delete_child(ProcessContext& context, const ChangeParts& parts, const T
          });
 }
 
-bool is_started(const Term& answer) {
-  return answer.is_tagged("ok", 2) || answer.is_tagged("ok", 3);
-}
-
 // The owner writes the child into the list itself, where it is known to be one of ours. Of a pinned
 // child this member has to know before it answers.
 bool owner_keeps(const ChangeParts& parts, const Term& sup, const ChildSpec& child,
@@ -112,7 +108,8 @@ void api_start_child(ProcessContext& context, const ChangeParts& parts, const Te
                   judges_for_owner(parts, spec, std::get_if<Term>(&owner)) &&
                   awaits_listing(*parts.supervisors.find(sup), *child))
                 *value = ok_answer(found.pid);
-              if (!value || !is_started(*value) || caller_writes_list(parts, sup))
+              if (!value || read_start_answer(*value).kind != StartAnswer::Kind::started ||
+                  caller_writes_list(parts, sup))
                 return then(ctx, answer);
 
               const auto kept = [then, started = *value](ProcessContext& in, const Term& result) {

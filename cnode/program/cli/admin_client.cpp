@@ -132,14 +132,19 @@ Term AdminClient::request(const std::string& function, const std::vector<Term>& 
 
 Term AdminClient::ask(const std::string& function, const std::vector<Term>& arguments,
                       Timeout timeout) {
+  const auto not_done = [](const Term& why) {
+    return admin::Refusal{ExitStatus::no_answer, admin::as_it_says(why).why};
+  };
+  return ask(function, arguments, not_done, timeout);
+}
+
+Term AdminClient::ask(const std::string& function, const std::vector<Term>& arguments,
+                      const std::function<admin::Refusal(const Term&)>& why_not, Timeout timeout) {
   Term answer = request(function, arguments, timeout);
   // A function with several arguments takes the supervisor first.
-  if (arguments.size() > 1 && admin::exit_reason(answer).is_atom("noproc"))
-    throw admin::Refusal{ExitStatus::usage,
-                         options_.name + " runs no supervisor " + to_text(arguments[0], 200)};
+  if (arguments.size() > 1) require_supervisor(answer, arguments[0]);
   admin::refuse_badrpc(answer, function + "/" + std::to_string(arguments.size()));
-  if (answer.is_tagged("error", 2))
-    throw admin::Refusal{ExitStatus::no_answer, admin::why_not_done(answer)};
+  if (answer.is_tagged("error", 2)) throw why_not(answer[1]);
   return answer;
 }
 

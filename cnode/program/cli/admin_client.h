@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -74,8 +75,10 @@ class AdminClient : public EiClient {
   Result<Term> try_request(const std::string& function, const std::vector<Term>& arguments,
                            Timeout = {});
   Term request(const std::string& function, const std::vector<Term>& arguments, Timeout = {});
-  // This one also throws if the answer is an error.
+  // These two also throw if the answer is {error, Why}.
   Term ask(const std::string& function, const std::vector<Term>& arguments, Timeout = {});
+  Term ask(const std::string& function, const std::vector<Term>& arguments,
+           const std::function<admin::Refusal(const Term& why)>& why_not, Timeout = {});
   // Throws if the answer says that the node does not run the supervisor.
   void require_supervisor(const Term& answer, const Term& supervisor) const;
 

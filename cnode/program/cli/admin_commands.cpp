@@ -1,7 +1,6 @@
 #include "program/cli/admin_commands.h"
 
 #include <algorithm>
-#include <functional>
 #include <iostream>
 #include <thread>
 
@@ -14,19 +13,6 @@ namespace supervisorring {
 namespace {
 
 using namespace admin;
-
-using WhyNot = std::function<Refusal(const Term& why)>;  // of {error, Why}
-
-// Calls the function of the command's name, and returns its answer. Throws Refusal.
-Term answer_to(AdminClient& client, const std::string& command, const std::vector<Term>& arguments,
-               const WhyNot& why_not = as_it_says) {
-  Term answer = client.request(command, arguments);
-  // A function with several arguments takes the supervisor first.
-  if (arguments.size() > 1) client.require_supervisor(answer, arguments[0]);
-  refuse_badrpc(answer, command + "/" + std::to_string(arguments.size()));
-  if (answer.is_tagged("error", 2)) throw why_not(answer[1]);
-  return answer;
-}
 
 void print_answer(const Term& answer, bool as_term, std::string (*text)(const Term&)) {
   std::cout << (as_term ? to_text(answer) + "\n" : text(answer));
@@ -80,6 +66,12 @@ std::string why_not_drained(const std::string& name, const Term& why) {
   return as_it_says(why).why;
 }
 
+void ask_to_drain(AdminClient& client, const char* function, const std::vector<Term>& arguments) {
+  client.ask(function, arguments, [&](const Term& why) {
+    return Refusal{ExitStatus::not_drained, why_not_drained(client.options().name, why)};
+  });
+}
+
 }  // namespace
 
 void explain(const AdminOptions& options, const std::string& supervisor, const std::string& id,
@@ -95,7 +87,7 @@ void explain(const AdminOptions& options, const std::string& supervisor, const s
     return;
   }
   // It also tells where an unknown child would run.
-  print_answer(answer_to(client, "explain", {name, typed.id}), as_term, explain_text);
+  print_answer(client.ask("explain", {name, typed.id}, as_it_says), as_term, explain_text);
   const bool is_unknown = typed.presence != Presence::ok && typed.presence != Presence::unavailable;
   if (is_unknown) throw no_such_id(name, id);
 }
@@ -116,12 +108,12 @@ void plan(const AdminOptions& options, const std::vector<std::string>& without,
 
   const Term request = Term::list(std::move(changes));
   AdminClient client(options, request);
-  print_answer(answer_to(client, "plan", {request}), as_term, plan_text);
+  print_answer(client.ask("plan", {request}, as_it_says), as_term, plan_text);
 }
 
 void print_status(const AdminOptions& options, StatusForm form) {
   AdminClient client(options);
-  print_answer(answer_to(client, "status", {}), form == StatusForm::term,
+  print_answer(client.ask("status", {}, as_it_says), form == StatusForm::term,
                form == StatusForm::json ? json_text : status_text);
 }
 
@@ -212,9 +204,7 @@ void drain(const DrainOptions& how) {
   const AdminOptions& options = how.node;
   AdminClient client(options);
   const Term rate = how.rate > 0 ? list({tuple(atom("rate"), integer(how.rate))}) : Term::nil();
-  answer_to(client, "drain", {rate}, [&](const Term& why) {
-    return Refusal{ExitStatus::not_drained, why_not_drained(options.name, why)};
-  });
+  ask_to_drain(client, "drain", {rate});
   std::cout << options.name << " is drained: it owns no children\n" << std::flush;
   const auto until = Clock::now() + how.wait;
   for (auto next_line = Clock::now() + kProgress; how.wait.count() > 0;) {
@@ -231,9 +221,7 @@ void drain(const DrainOptions& how) {
 
 void cordon(const AdminOptions& options) {
   AdminClient client(options);
-  answer_to(client, "cordon", {}, [&](const Term& why) {
-    return Refusal{ExitStatus::not_drained, why_not_drained(options.name, why)};
-  });
+  ask_to_drain(client, "cordon", {});
   std::cout << options.name << " is cordoned: it keeps its children and gets no new ones\n";
 }
 

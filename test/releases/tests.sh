@@ -104,7 +104,7 @@ run_part() {
 
 # A part passes if it names the tests that have failed, and all of them are listed.
 judge() {
-  local log=$tree/logs/$1 failed listed
+  local log=$tree/logs/$1 failed listed name
   if (run_part "$1") >"$log" 2>&1 </dev/null; then
     echo "$1: passed ($SECONDS s)"
     return
@@ -116,7 +116,12 @@ judge() {
     echo "$1: passed, except as listed: ${failed//$'\n'/, }"
     return
   fi
-  tail -n 80 "$log"
+  tail -n 40 "$log"
+  # The listed failures of a suite would crowd out the reason of a new one.
+  grep -vxF -e "$listed" <<<"$failed" | while read -r name; do
+    find "$tree/_build/test/logs" -path "*/$1/*" -name suite.log \
+      -exec grep -A 30 -x "=case *$name" {} + | tr -s ' ' | cut -c 1-400
+  done
   echo "$1: FAILED. Its output is in $log."
   return 1
 }

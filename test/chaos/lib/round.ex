@@ -93,6 +93,13 @@ defmodule Chaos.Round do
   @doc "Tells whether both sides of a split may write."
   def branches?(round), do: round.policy == :keep_all and round.store == :embedded
 
+  @doc """
+  Tells whether a saved state may fork. After a restart of the whole ring, the members that return
+  first are one side of a split, and may lack the last writes.
+  """
+  @spec forks?(%__MODULE__{}) :: boolean()
+  def forks?(round), do: branches?(round) and (split?(round) or has?(round, [:stop_all, :kill_all]))
+
   @doc "Tells whether the round consists of handoffs that nothing hinders."
   def healthy?(round, child) do
     Enum.all?(types(round), &(&1 in @healthy)) and

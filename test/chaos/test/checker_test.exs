@@ -135,6 +135,18 @@ defmodule Chaos.CheckerTest do
     assert on_cut(:keep_all, :server_both, dropped) == [10]
   end
 
+  test "rule 8: a restart of the whole ring excuses only a reported fork under keep_all" do
+    check = &violated(&1, &2, [stop_all: [:a, :b, :c]], &3)
+    dropped = [start(@new, []), write(140, @old, [1]), write(150, @new, [2]), read(400, @new, [2])]
+    assert check.(:keep_all, :server_both, [dropped, warning(250)]) == []
+    assert check.(:keep_all, :server_both, dropped) == [10]
+    assert check.(:keep_all, :server_both_conflict, [dropped, warning(250)]) == [8]
+    assert check.(:quorum, :server_both, [dropped, warning(250)]) == [4]
+
+    unforked = [start(@new, []), write(140, @old, [1]), warning(250), read(400, @new, [])]
+    assert check.(:keep_all, :server_both, unforked) == [8]
+  end
+
   test "rule 8: an ancestor yields to its descendant" do
     records = [start(@new, []), write(150, @new, [1]), warning(250), read(400, @old, [])]
     assert on_cut(:keep_all, :server_both, records) == [8]

@@ -83,8 +83,8 @@ defmodule Chaos.History do
     saved? = history.child.on_demand or (history.child.checkpoint and reply.value != nil)
 
     Enum.any?(rounds(history, reply.began, reply.at), fn round ->
-      Round.split?(round) and
-        (Round.branches?(round) or (Round.may_be_fenced?(round, member) and not saved?))
+      Round.forks?(round) or
+        (Round.split?(round) and Round.may_be_fenced?(round, member) and not saved?)
     end)
   end
 

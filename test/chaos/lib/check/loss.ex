@@ -99,7 +99,8 @@ defmodule Chaos.Check.Loss do
           if(round.policy == :quorum, do: recent?(history, round, loss), else: written_in_round?) ->
         :silently
 
-      unmerged?(round, child) and written_in_round? and diverged?(history, round, loss) ->
+      Round.forks?(round) and not child.conflict and written_in_round? and
+          diverged?(history, round, loss) ->
         :if_reported
 
       true ->
@@ -215,7 +216,7 @@ defmodule Chaos.Check.Loss do
       Round.has?(round, [:pause_all]) ->
         9
 
-      Round.split?(round) and Round.branches?(round) ->
+      Round.forks?(round) ->
         8
 
       Round.split?(round) and elem(reply.instance, 1) < elem(ack.instance, 1) ->

@@ -49,7 +49,7 @@ defmodule Chaos.Check.Once do
 
   defp may_fork?(history, %{instance: {member, _}} = ack) do
     Enum.any?(rounds(history, ack.began, ack.at), fn round ->
-      (Round.branches?(round) and Round.split?(round)) or Round.replicas_lost?(round, member)
+      Round.forks?(round) or Round.replicas_lost?(round, member)
     end)
   end
 

@@ -56,6 +56,6 @@ defmodule Chaos.Check.Transfers do
       else: accounts
   end
 
-  defp excuses?(round), do: Round.branches?(round) and (Round.split?(round) or loses_writes?(round))
+  defp excuses?(round), do: Round.forks?(round) or (Round.branches?(round) and loses_writes?(round))
   defp loses_writes?(round), do: Enum.any?(round.members, &Round.replicas_lost?(round, &1))
 end

@@ -130,7 +130,7 @@ Term status_of(const SupervisionState& state, const SupervisorState& sup, Instan
 
 Term stuck_of(const SupervisionState& state, Instant now) {
   std::vector<Term> out;
-  for (const StuckChild& stuck : state.native.stuck_children()) {
+  for (const StuckChild& stuck : state.native.stuck_children(now)) {
     const auto seconds =
         std::chrono::duration_cast<std::chrono::seconds>(now - stuck.since).count();
     out.push_back(Term::map({{atom("pid"), stuck.pid},

@@ -33,9 +33,6 @@ namespace supervisorring {
 
 class ChildStub;
 
-// The callback of a killed child has this long to return, before its process is replaced.
-inline constexpr Duration kRunawayAfter = std::chrono::seconds(2);
-
 class WorkerProcesses final : public RemoteWorkers {
  public:
   // The classes are written to `registry`. With libraries, the BEAM has started the shared process.

@@ -1,5 +1,7 @@
 #include "worker/child/native_process.h"
 
+#include <algorithm>
+
 #include "worker/child/native_child.h"
 
 namespace supervisorring {
@@ -118,11 +120,14 @@ bool NativeRuntime::is_heavy(const Term& pid) const { return impl_->heavy.contai
 
 bool NativeRuntime::stuck(const Term& pid) const { return impl_->dying.contains(pid); }
 
-std::vector<StuckChild> NativeRuntime::stuck_children() const {
+// The code of every killed child takes a moment to end, also in a routine handoff.
+std::vector<StuckChild> NativeRuntime::stuck_children(Instant now) const {
   std::vector<StuckChild> children;
-  for (const auto& [pid, child] : impl_->dying) children.push_back(child);
+  for (const auto& [pid, child] : impl_->dying)
+    if (now - child.since >= kRunawayAfter) children.push_back(child);
   for (StuckChild& child : remote() != nullptr ? remote()->stuck() : impl_->callbacks.stuck())
-    if (!stuck(child.pid)) children.push_back(std::move(child));
+    if (!std::ranges::contains(children, child.pid, &StuckChild::pid))
+      children.push_back(std::move(child));
   return children;
 }
 

@@ -31,6 +31,10 @@ class StrandPool;
 // Longer than any run, and still addable to an Instant: the time-out `infinity`.
 inline constexpr Duration kForever = std::chrono::hours(24 * 365 * 50);
 
+// The code of a killed child has this long to return. Then it is reported, or its worker process is
+// replaced.
+inline constexpr Duration kRunawayAfter = std::chrono::seconds(2);
+
 // A child whose callback has run for long, or has not returned although the child is dead.
 struct StuckChild {
   Term pid;
@@ -95,7 +99,7 @@ class NativeRuntime {
 
   // The child `pid` has ended but its code still runs, so its replacement has to wait.
   bool stuck(const Term& pid) const;
-  std::vector<StuckChild> stuck_children() const;
+  std::vector<StuckChild> stuck_children(Instant now) const;
   bool has_children() const;  // or a worker process for them
   // Until then the servers have their callers try again later.
   void turn_back_calls(Instant until);

@@ -211,10 +211,7 @@ a_stuck_child_is_dead_at_once_and_shown(Config) ->
         %% On a machine with two processors both have the same thread.
         ?assertEqual(0, gen_server:call({s2, Node}, get, 30000))
     end),
-    Status = ring_cluster:status(Node),
-    ct:log("~ts", [Status]),
-    {match, [Line]} = re:run(Status, "STUCK.*", [{capture, first, list}]),
-    [?assertMatch({match, _}, re:run(Line, Part)) || Part <- ["stubborn", "s1", "killed"]],
+    await_report_of_killed(Node),
     in(Config, fun() ->
         Restarting = erpc:send_request(Node, supervisorring, restart_child, [?SUP, s1]),
         ?assertEqual(no_response, erpc:wait_response(Restarting, 300)),
@@ -247,7 +244,7 @@ a_stuck_child_is_killed_after_its_shutdown_time(Config) ->
         ?assert(Micros >= 450000),
         ?assertEqual(killed, receive {'DOWN', Ref, _, _, Why} -> Why after 30000 -> nothing end)
     end),
-    ?assertMatch({match, _}, re:run(ring_cluster:status(Node), "STUCK.*s1.*killed")),
+    await_report_of_killed(Node),
     ok = file:delete(File),
     eventually(fun() -> string:find(ring_cluster:status(Node), "STUCK") end, nomatch, 10000).
 
@@ -288,6 +285,12 @@ stays(Config) ->
 get_stuck(Child, File) ->
     gen_server:cast(Child, {stay, File}),
     eventually(fun() -> filelib:is_regular(<<File/binary, ".begun">>) end, 10000).
+
+%% The code of a killed child has two seconds to return.
+await_report_of_killed(Node) ->
+    Line = "STUCK.*stubborn.*s1.*killed",
+    Shown = fun() -> re:run(ring_cluster:status(Node), Line, [{capture, none}]) end,
+    eventually(Shown, match, 10000).
 
 %% The supervisor wants another one at once, which waits.
 kill_stuck(Node, File) ->

@@ -133,7 +133,9 @@ TEST_F(NativeChild, AKilledChildIsDeadAtOnceAndStuckUntilItsCodeReturns) {
   net.advance(std::chrono::milliseconds(200));
   EXPECT_EQ(stop_result, "killed");
   ASSERT_TRUE(runtimes.at(kA).stuck(pid));
-  EXPECT_EQ(to_text(runtimes.at(kA).stuck_children()[0].name), "stuck");
+  const Instant now = net.time().now;
+  EXPECT_TRUE(runtimes.at(kA).stuck_children(now).empty()) << "it is too early for an alarm";
+  EXPECT_EQ(to_text(runtimes.at(kA).stuck_children(now + kRunawayAfter).at(0).name), "stuck");
 
   bool released = false;
   as(kA, "sup_a", [&](ProcessContext& context) {

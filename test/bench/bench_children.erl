@@ -84,7 +84,7 @@ share(Owners, Count) ->
     Owners = length(lists:usort([supervisorring:find(?SUP, Id) || Id <- lists:seq(1, 64)])),
     #{supervisors := Supervisors} = supervisorring:status(),
     [#{active := Active, known := Count, waiting_to_start := 0, asked_for := 0,
-       waiting_to_move := 0, moving := 0, retrying := 0}] =
+       waiting_to_move := 0, moving := 0, pending := []}] =
         [Status || #{name := ?SUP} = Status <- Supervisors],
     true = Active >= Count div (2 * Owners),
     Active.

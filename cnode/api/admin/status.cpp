@@ -117,7 +117,7 @@ Term status_of(const SupervisionState& state, const SupervisorState& sup, Instan
        {atom("servers"), servers_of(state, sup, now)},
        {atom("failing_work"), sup.servers->failures().failing_work(now)},
        {atom("near_limits"), sup.servers->limits().figures(now)},
-       {atom("retrying"), count(sup.manager ? sup.manager->report().failing() : 0)},
+       {atom("retrying"), count(sup.manager ? sup.manager->report().failing(now) : 0)},
        {atom("restarting"), count(failures.restarting)},
        {atom("quarantined"), count(failures.quarantined)},
        {atom("failures"), Term::list(std::move(failures.listed))},

@@ -65,8 +65,8 @@ class PlacementReport {
   const std::shared_ptr<const Ring>& placed_by() const { return of_.children.placed_by(); }
   // Where the children go that move away, and how many of the first `limit` that wait for it.
   std::unordered_map<Term, std::size_t> moving_to(std::size_t limit) const;
-  // Children whose start or move is tried again.
-  std::size_t failing() const { return of_.retries.ids().size(); }
+  // Children whose start or move has failed, or has been refused for long, and is tried again.
+  std::size_t failing(Instant now) const { return of_.retries.failing(now); }
 
  private:
   std::string doing(const Term& id) const;

@@ -77,6 +77,12 @@ class Retries {
     const auto it = retries_.find(id);
     return it == retries_.end() ? nullptr : &it->second;
   }
+  // A routine handoff also waits here, for example until its target has seen the new ring.
+  std::size_t failing(Instant now) const {
+    return std::ranges::count_if(std::views::values(retries_), [now](const Retry& retry) {
+      return retry.last.tell == Failure::Tell::now || now - retry.since >= kQuietRetries;
+    });
+  }
   bool erase(const Term& id) { return retries_.erase(id) > 0; }
   void clear() { retries_.clear(); }
   bool empty() const { return retries_.empty(); }

@@ -138,6 +138,18 @@ TEST(Retries, EarlyAttemptsDoNotLengthenThePauseBeyondTheFailure) {
   EXPECT_EQ(retries.find(atom("due"))->pause, 16 * kFirstRetry);
 }
 
+TEST(Retries, AChildThatOnlyWaitsCountsAsFailingWhenThatLasts) {
+  ChildEffects effects{atom("sup")};
+  Retries retries(effects);
+  const Instant began{std::chrono::seconds(100)};
+  retries.later({atom("waits"), "the target is not ready", Failure::Tell::late}, began);
+  EXPECT_EQ(retries.failing(began + kFirstRetry), 0u);
+
+  retries.later({atom("crashed"), "start failed", Failure::Tell::now}, began + kFirstRetry);
+  EXPECT_EQ(retries.failing(began + kFirstRetry), 1u);
+  EXPECT_EQ(retries.failing(began + kQuietRetries), 2u);
+}
+
 TEST_P(PlacedChildren, ChildrenThatAHandlerNoLongerNamesGoOnRunningWhileTheRingStaysAsItIs) {
   start(10, {"a"});
   at("a").manager->set_children({}, now);

@@ -484,8 +484,10 @@ void HealthAssessment::check_callbacks() {
     if (const std::int64_t os_pid = child["os_pid"].number(); os_pid != 0) {
       problems_.back().detail += "; kill its worker process, whose other children then restart";
       problems_.back().command = "kill -KILL " + std::to_string(os_pid);
+    } else if (callback.empty()) {
+      problems_.back().detail += "; restart this node";
     } else if (!name.empty()) {
-      suggest(callback.empty() ? "explain" : "terminate", {name, id});
+      suggest("terminate", {name, id});
     }
   }
 }

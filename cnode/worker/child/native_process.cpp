@@ -123,11 +123,13 @@ bool NativeRuntime::stuck(const Term& pid) const { return impl_->dying.contains(
 // The code of every killed child takes a moment to end, also in a routine handoff.
 std::vector<StuckChild> NativeRuntime::stuck_children(Instant now) const {
   std::vector<StuckChild> children;
+  auto in_callbacks = remote() != nullptr ? remote()->stuck() : impl_->callbacks.stuck();
   for (const auto& [pid, child] : impl_->dying)
-    if (now - child.since >= kRunawayAfter) children.push_back(child);
-  for (StuckChild& child : remote() != nullptr ? remote()->stuck() : impl_->callbacks.stuck())
-    if (!std::ranges::contains(children, child.pid, &StuckChild::pid))
-      children.push_back(std::move(child));
+    if (now - child.since >= kRunawayAfter ||
+        std::ranges::contains(in_callbacks, pid, &StuckChild::pid))
+      children.push_back(child);
+  for (StuckChild& child : in_callbacks)
+    if (!stuck(child.pid)) children.push_back(std::move(child));
   return children;
 }
 

@@ -130,6 +130,16 @@ TEST(HealthVerdict, TheDashboardPutsTheCauseOnAnotherMemberAboveItsOwnSymptom) {
   EXPECT_NE(page.find(R"("text":"b@h has a slow disk.")"), std::string::npos) << page;
 }
 
+TEST(HealthVerdict, CodeThatDoesNotReturnHasARemedyOnEachKindOfMember) {
+  const auto problem_of = [](const std::string& fields) {
+    const auto stuck = "stuck => [#{supervisor => s, id => 1, seconds => 7, " + fields + "}]";
+    return assess_health(healthy_status_with(stuck)).problems.at(0);
+  };
+  EXPECT_EQ(problem_of(R"(callback => <<"init">>)").command, "ringnode terminate --name a@h s 1");
+  EXPECT_EQ(problem_of("reason => killed, os_pid => 42").command, "kill -KILL 42");
+  EXPECT_TRUE(problem_of("reason => killed, os_pid => 0").detail.contains("restart this node"));
+}
+
 TEST(HealthVerdict, ACommandIsQuotedForTheShell) {
   EXPECT_EQ(assess_health(healthy_status_with(pool_with_load("stuck"))).problems.at(0).command,
             R"(ringnode explain --name a@h Pool '{'\''A'\'',1}')");

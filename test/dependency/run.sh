@@ -44,6 +44,17 @@ check() {
   fi
 }
 
+# Runs a member until the shell command $1 succeeds. It then has to leave on SIGTERM with status 0.
+run_until() {
+  condition=$1
+  shift
+  timeout --preserve-status 200 "$@" >>"$dir/log" 2>&1 &
+  member=$!
+  step sh -c "until $condition; do kill -0 $member || exit; sleep 0.2; done"
+  kill "$member"
+  wait "$member" || { cat "$dir/log"; echo "failed: $*"; exit 1; }
+}
+
 rebar_release() {
   step rebar3 release
   test -x _build/default/rel/rebar_user/lib/supervisorring-*/priv/ringnode
@@ -154,7 +165,7 @@ serve_program() {
 }
 
 # What `make install` installs: a program and a unit test by find_package, and workers that
-# `ringnode` loads, until timeout has it leave.
+# `ringnode` loads.
 cmake_user() {
   installed="$dir/installed"
   step cmake --install "$build" --prefix "$installed"
@@ -166,7 +177,7 @@ cmake_user() {
   export RELEASE_COOKIE="cookie_$$"
   check build/program "program_$$@127.0.0.1"
   step g++ -std=c++23 -fPIC -shared -I "$installed/include" counter.cpp -o libcounter.so
-  step timeout --preserve-status 3 \
+  run_until "'$installed/bin/ringnode' status --name workers_$$@127.0.0.1" \
     "$installed/bin/ringnode" run --name "workers_$$@127.0.0.1" --workers ./libcounter.so
 }
 
@@ -207,10 +218,10 @@ static_postgres() {
   # shellcheck disable=SC2016
   step sh -c 'until "$0/pg_isready" -d "$1"; do sleep 0.2; done' "$bin" "$url"
   step epmd -daemon
-  step env RELEASE_COOKIE="cookie_$$" timeout --preserve-status 3 \
+  export RELEASE_COOKIE="cookie_$$"
+  run_until "'$bin/psql' -XAt -d $url -c 'select 1 / count(*) from supervisorring.members'" \
     "$build"/cnode/program/cli/ringnode-*-linux-* run --name "static_$$@127.0.0.1" \
     --data-dir "$dir/static" --store "$url"
-  step "$bin/psql" -XAt -d "$url" -c "select 1 / count(*) from supervisorring.members"
 }
 
 [ $# -gt 0 ] ||

@@ -184,11 +184,12 @@ the_static_binary_loads_no_module() {
   echo '__attribute__((constructor)) void trap(void) { __builtin_trap(); }' |
     gcc -x c -shared -fPIC -o libnss_trap.so.2 -
   printf '%s: trap files\n' passwd group hosts services >nsswitch.conf
-  fails PATH="$PATH" LD_LIBRARY_PATH="$dir" RELEASE_COOKIE=cookie unshare -rmn sh -c "
-    ip link set lo up && mount --bind nsswitch.conf /etc/nsswitch.conf &&
-    timeout -s KILL 5 env -u HOME $package/prebuilt/ringnode-* run --name a@127.0.0.1 \
-      --node-port 9100 --data-dir data --store postgres://ring@localhost/app"
-  printed "PostgreSQL is not available"
+  succeeds PATH="$PATH" LD_LIBRARY_PATH="$dir" RELEASE_COOKIE=cookie unshare -rmn sh -ec "
+    ip link set lo up; mount --bind nsswitch.conf /etc/nsswitch.conf
+    env -u HOME $package/prebuilt/ringnode-* run --name a@127.0.0.1 --node-port 9100 \
+      --data-dir data --store postgres://ring@localhost/app &
+    until grep -q 'PostgreSQL is not available' log; do kill -0 \$!; sleep 0.2; done
+    kill -KILL \$!"
 }
 
 for step in mix_needs_no_compiler rebar_needs_no_compiler each_reason_to_compile_is_named \

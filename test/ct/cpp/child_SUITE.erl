@@ -219,7 +219,8 @@ a_stuck_child_is_dead_at_once_and_shown(Config) ->
         {ok, New} = erpc:receive_response(Restarting, 30000),
         ?assertEqual(0, gen_server:call(New, get))
     end),
-    ?assertEqual(nomatch, string:find(ring_cluster:status(Node), "STUCK")).
+    %% The node looks at the running callbacks only twice a second.
+    eventually(fun() -> string:find(ring_cluster:status(Node), "STUCK") end, nomatch, 1000).
 
 a_start_that_hangs_can_be_ended(Config) ->
     #{node := Node} = one_program([], Config),

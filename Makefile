@@ -155,8 +155,7 @@ test: prepare-tests #! run the main tests
 test-all: prepare-tests docs-tools ## also run the long tests, and fresh seeds
 	@$(CTEST) --label-exclude extra
 
-# CI has no time for these: more seeds, the deploys, the Debian packages and more on OTP 29. The
-# suite for ARM64 needs `make test-arm64`.
+# CI has no time for these, which test/README.md lists. The suite for ARM64 needs `make test-arm64`.
 test-extra: prepare-tests docs-tools ## run the tests that test-all leaves out
 	@$(CTEST) --label-regex extra -E arm64
 

@@ -148,6 +148,8 @@ sr_unity(node_tests)
 if(NOT SUPERVISORRING_UNITY)
   target_precompile_headers(unit_tests PRIVATE <gtest/gtest.h> <functional> <map> <memory>)
 endif()
+# These tests are short, so optimizing them takes longer than it saves. That is not so for the rest.
+target_compile_options(node_tests PRIVATE $<$<CONFIG:Release>:-O0>)
 add_test(NAME unit COMMAND unit_tests)
 add_test(NAME unit_node COMMAND node_tests)
 
@@ -167,8 +169,9 @@ add_subdirectory(io)
 # `make test` builds only these, so a test of any other program needs the label `long`.
 add_custom_target(main_tests DEPENDS unit_tests ringsim tenant_db_test)
 set_tests_properties(ringsim ringsim_killed ringsim_servers ringsim_deploys ringsim_bank_slice
-  ringsim_bank_without_receipts ringsim_lasting ringsim_mutants replica_mutants story unit_node
+  ringsim_bank_without_receipts ringsim_lasting replica_mutants story unit_node
   PROPERTIES LABELS long)
+set_tests_properties(ringsim_mutants PROPERTIES LABELS extra)
 
 # With `-C System`, CTest builds the programs itself (system_tests.cmake).
 get_directory_property(tests TESTS)

@@ -169,8 +169,10 @@ sr_chaos_test(chaos_slow_replies chaos EXTRA WITH CLASS=isolation EVENTS=slow_re
 sr_chaos_test(chaos_deadly_activation chaos EXTRA WITH CLASS=isolation EVENTS=poison SEED=101)
 sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824)
 sr_chaos_test(deploys_with_more_faults chaos EXTRA WITH SEED=1825)
-# `make test-upgrade` also runs it with PostgreSQL.
-sr_chaos_test(upgrade upgrade LONG NEEDS last_release WITH STORE=embedded)
+# The members of the first have no settings. `make test-upgrade` also runs both with PostgreSQL.
+sr_chaos_test(upgrade upgrade LONG NEEDS last_release WITH STORE=embedded POLICY=keep_all SEED=1)
+sr_chaos_test(upgrade_quorum upgrade EXTRA NEEDS last_release
+  WITH STORE=embedded POLICY=quorum SEED=2)
 sr_system_test(deploys EXTRA LOCK checkout
   COMMAND SEED=1 REPLACEMENTS=14 STATES=2000 test/chaos/run.sh deploys)
 foreach(size 1 2 5)
@@ -181,17 +183,16 @@ endforeach()
 # ---- releases, packages and dependent projects -------------------------------------------------
 
 set(kind packages)
-sr_system_test(released_tests LONG LOCK checkout COMMAND test/releases/tests.sh --slice)
-# It runs three suites at once.
-set_tests_properties(released_tests PROPERTIES PROCESSORS 6)
+sr_system_test(released_programs LONG LOCK checkout COMMAND test/releases/tests.sh --programs)
+sr_system_test(released_suites EXTRA WAITS COMMAND SUITES_AT_ONCE=1 test/releases/tests.sh --suites)
 sr_system_test(own_tools LONG COMMAND test/packages/own_tools.sh)
 sr_system_test(docs LONG LOCK checkout COMMAND ${make} docs)
 # These run Ninja themselves, so they wait until the builds have ended.
 sr_system_test(packages EXTRA LOCK checkout NEEDS prebuilt COMMAND ${make} test-packages)
 sr_system_test(dependency LONG LOCK checkout NEEDS prebuilt COMMAND ${make} test-dependency)
 sr_system_test(app_package LONG LOCK checkout NEEDS prebuilt COMMAND ${make} test-app-package)
-sr_system_test(workers LONG NEEDS prebuilt COMMAND test/dependency/workers.sh)
-sr_system_test(workers-29 LONG NEEDS prebuilt COMMAND test/platforms/newest-elixir.sh workers)
+sr_system_test(workers EXTRA NEEDS prebuilt COMMAND test/dependency/workers.sh)
+sr_system_test(workers-29 EXTRA NEEDS prebuilt COMMAND test/platforms/newest-elixir.sh workers)
 sr_system_test(readme-29 EXTRA LOCK checkout NEEDS prebuilt
   COMMAND test/platforms/newest-elixir.sh readme)
 sr_system_test(example LONG COMMAND ${make} test-example)
@@ -201,7 +202,7 @@ sr_system_test(example-29 EXTRA COMMAND test/platforms/newest-elixir.sh shop)
 
 if(SUPERVISORRING_BENCH)
   set(kind benchmarks)
-  sr_system_test(bench_smoke LONG NEEDS everything
+  sr_system_test(bench_smoke EXTRA NEEDS everything
     COMMAND test/bench/smoke.sh ${PROJECT_BINARY_DIR})
   set_tests_properties(bench_smoke PROPERTIES RUN_SERIAL TRUE)
 endif()

@@ -2,17 +2,20 @@
 # Runs the tests of the last release, unchanged, against this build. differences.txt lists those
 # that may fail.
 #
-#   tests.sh            runs all parts
-#   tests.sh PART...    `guides`, `elixir`, `servers`, `shop`, or a suite such as child_SUITE
-#   tests.sh --slice    runs `servers`, and each part in which a line has changed or gone since
+#   tests.sh               runs all parts
+#   tests.sh PART...       `guides`, `elixir`, `servers`, `shop`, or a suite such as child_SUITE
+#   tests.sh --suites      runs each suite in which a line has changed or gone since
+#   tests.sh --programs    runs `servers`, and each other part in which that is so
 #
-# The slice is for `make test-all`. The other parts run anyway as today's tests.
+# CTest runs the last two. The remaining parts run anyway as today's tests.
 # shellcheck disable=SC2016,SC2317  # xargs calls the functions, and the backticks are Markdown.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 read -r release commit < <(tail -n 1 test/releases/commits.txt)
 export root=$PWD tree=$PWD/_build/releases/tests BUILD=${BUILD:-$PWD/_build/release}
 export SUPERVISORRING_NO_BUILD=1 LC_ALL=C.UTF-8
+# The suites may run beside the programs.
+[ "${1:-}" != --suites ] || tree=$PWD/_build/releases/suites
 
 # The tree of the release, with links to this checkout in place of the product.
 unpack() {
@@ -81,11 +84,14 @@ changed() {
   done
 }
 
-slice() {
+changed_programs() {
   echo servers
   [ -z "$(changed README.md guides)" ] || echo guides
   [ -z "$(changed test/elixir/{lib,test/{library,members,user_sup}_test.exs})" ] || echo elixir
   [ -z "$(changed examples test/example)" ] || echo shop
+}
+
+changed_suites() {
   while read -r suite; do
     [ -z "$(changed "$(cd "$tree" && echo test/ct/*/"$suite".erl)")" ] || echo "$suite"
   done <"$tree/suites"
@@ -138,7 +144,8 @@ fi
 unpack
 case ${1:-} in
   "") parts=$(printf '%s\n' servers guides elixir shop | cat - "$tree/suites") ;;
-  --slice) parts=$(slice) ;;
+  --programs) parts=$(changed_programs) ;;
+  --suites) parts=$(changed_suites) ;;
   *) parts=$(printf '%s\n' "$@") ;;
 esac
 [[ $parts != *_SUITE* ]] || grep _SUITE <<<"$parts" | compile_suites

@@ -54,10 +54,10 @@ erl: ## build the application
 	@rebar3 compile
 
 demo: setup erl #! start a cluster on this machine, to try it out
-	@test/demo/demo.sh
+	@test/install/demo/demo.sh
 
 demo-stop: #! stop that cluster
-	@test/demo/demo.sh stop
+	@test/install/demo/demo.sh stop
 
 build: setup erl configure-tests ## build the application and the C++ tests
 	@cmake --build $(BUILD) -j $(JOBS)
@@ -79,7 +79,7 @@ docs-tools:
 	@scripts/setup doxygen doxygen-awesome-css
 
 clean: #! delete what was built
-	@rm -rf _build priv/ringnode priv/lib*.so test/elixir/_build test/legacy/_build
+	@rm -rf _build priv/ringnode priv/lib*.so test/system/elixir/_build test/system/legacy/_build
 
 ##@ Package
 
@@ -135,7 +135,7 @@ CHECK_SUITES = checkpoint child one_member shim
 check: build lint-tools #! run the quick checks and a few tests
 	@.ci/lint quick
 	@ctest --test-dir $(BUILD) -j $(SLOTS) --output-on-failure -R '^(unit.*|story|ringsim_replays)$$'
-	@test/ct/run.sh $(CHECK_SUITES:%=%_SUITE)
+	@test/system/ct/run.sh $(CHECK_SUITES:%=%_SUITE)
 	@echo "The quick checks passed. 'make test-all' runs CI's tests, and 'make lint' all checks."
 
 # test/system_tests.cmake lists the tests with BEAM nodes, and explains the slots. CTest builds the
@@ -181,32 +181,32 @@ test-elixir: erl configure-tests ## run the ExUnit tests
 
 # Compares servers on demand with a real gen_server: make test-oracle SEED=5000 SEEDS=10000.
 test-oracle: erl ## compare servers with a real gen_server
-	@ORACLE_SEED=$(or $(SEED),1) ORACLE_SEEDS=$(or $(SEEDS),1000) test/ct/run.sh server_oracle_SUITE
+	@ORACLE_SEED=$(or $(SEED),1) ORACLE_SEEDS=$(or $(SEEDS),1000) test/system/ct/run.sh server_oracle_SUITE
 
 # The guides, the ticket shop, the ExUnit tests and the suites of the last release, unchanged.
 test-releases: build ## run the tests of the last release
-	@BUILD=$(abspath $(BUILD)) test/releases/tests.sh
+	@BUILD=$(abspath $(BUILD)) test/compat/releases/tests.sh
 
 # Small projects that have this one as a dependency: rebar3 (_checkouts, git)
 # and Mix (path, git), built as releases, and CMake. All are run.
 test-dependency: erl static ## build and run projects that depend on this one
-	@BUILD=$(abspath $(BUILD)) test/dependency/run.sh
+	@BUILD=$(abspath $(BUILD)) test/install/dependency/run.sh
 
 test-tutorials: erl ## follow the tutorials
-	@test/dependency/run.sh elixir_tutorial erlang_tutorial cpp_tutorial
+	@test/install/dependency/run.sh elixir_tutorial erlang_tutorial cpp_tutorial
 
 # The packages in a fresh Debian: as root, or it is skipped.
 test-packages: release-binaries ## install the packages in a fresh Debian
 	@[ "$$(id -u)" != 0 ] || scripts/setup debootstrap
-	@test/packages/run.sh _build/dist
+	@test/install/packages/run.sh _build/dist
 
 # New Mix and rebar3 projects use the application's package, without and with a compiler.
 test-app-package: static ## use the package in new Mix and rebar3 projects
-	@BUILD=$(abspath $(BUILD)) test/packages/application.sh
+	@BUILD=$(abspath $(BUILD)) test/install/packages/application.sh
 
 # The ticket shop's own tests, and its release on three nodes through a kill and a deploy.
 test-example: erl ## test the ticket shop
-	@elixir test/example/ticket_shop.exs
+	@elixir test/install/example/ticket_shop.exs
 
 ##@ Test other platforms
 
@@ -217,17 +217,17 @@ test-arm64: erl static-arm64 ## run the unit tests and a mixed ring under qemu
 	@scripts/setup qemu-user
 	@cmake --build _build/arm64 -j $(JOBS) --target unit_tests node_tests
 	@ctest --test-dir _build/arm64 -j $(SLOTS) --output-on-failure --no-tests=error -R '^unit'
-	@test/ct/run.sh arm64_SUITE
-	@elixir test/packages/hex_size.exs $$(scripts/package _build/arm64 _build/arm64)
+	@test/system/ct/run.sh arm64_SUITE
+	@elixir test/install/packages/hex_size.exs $$(scripts/package _build/arm64 _build/arm64)
 
 test-macos: setup erl configure-tests ## link for macOS, and run its code on Linux
-	@JOBS=$(JOBS) test/platforms/link-for-macos.sh
+	@JOBS=$(JOBS) test/install/platforms/link-for-macos.sh
 	@cmake --build $(BUILD) --target ringnode_portable
-	@test/platforms/like-macos.sh $(BUILD) env $(CTEST) --label-regex portable
+	@test/install/platforms/like-macos.sh $(BUILD) env $(CTEST) --label-regex portable
 
 # All tests on other releases of Debian, and rings of members on several: as root, an hour or more.
 interop: setup erl ## run all tests on other releases of Debian
-	@test/interop/run.sh $(RELEASES)
+	@test/install/interop/run.sh $(RELEASES)
 
 ##@ Check the code
 
@@ -261,20 +261,20 @@ lint-tools: ## install the tools of the static checks
 soak: setup erl ## run a ring under load and faults for MINUTES
 	@[ -z "$(SANITIZER)" ] || { cmake --preset $(SANITIZER) >/dev/null && \
 	  cmake --build _build/$(SANITIZER) -j $(JOBS) --target ringnode; }
-	@MINUTES=$(or $(MINUTES),10) SANITIZER=$(SANITIZER) test/ct/run.sh soak_SUITE
+	@MINUTES=$(or $(MINUTES),10) SANITIZER=$(SANITIZER) test/system/ct/run.sh soak_SUITE
 	@cat _build/test/logs/soak_SUITE/output
 
 # Routine work on nodes that stay up, for hours: make uptime CHEAP=1000 COSTLY=20 STORE=postgres.
 uptime: setup erl ## check that routine work leaves nothing behind
-	@test/ct/compile.sh
+	@test/system/ct/compile.sh
 	@for suite in uptime_SUITE $$([ ! -d _build/otp/29 ] || echo uptime_SUITE-29); do \
-	  CHEAP=$(or $(CHEAP),100000) COSTLY=$(or $(COSTLY),1000) test/ct/suite.sh $$suite && \
+	  CHEAP=$(or $(CHEAP),100000) COSTLY=$(or $(COSTLY),1000) test/system/ct/suite.sh $$suite && \
 	  cat _build/test/logs/$$suite/output || exit 1; done
 
 # make volume VOLUME=table measures instead.
 volume: setup erl ## check each operation on servers whose rows fill the limits
-	@test/releases/build.sh && test/ct/compile.sh volume_SUITE
-	@VOLUME=$(or $(VOLUME),limits) test/ct/suite.sh volume_SUITE
+	@test/compat/releases/build.sh && test/system/ct/compile.sh volume_SUITE
+	@VOLUME=$(or $(VOLUME),limits) test/system/ct/suite.sh volume_SUITE
 	@cat _build/test/logs/volume_SUITE/output
 
 # All rows, or make bench ROWS="saves idle"; test/bench/run.sh names them.
@@ -293,7 +293,7 @@ fuzz: setup ## run each fuzz harness for SECONDS
 	@scripts/setup clang-22 libclang-rt-22-dev
 	@cmake --preset fuzz >/dev/null
 	@cmake --build _build/fuzz -j $(JOBS) --target fuzz_programs
-	@test/fuzz/run.sh _build/fuzz $(or $(SECONDS),60)
+	@test/sim/fuzz/run.sh _build/fuzz $(or $(SECONDS),60)
 
 # Lives of whole clusters with faults, from seeds: make sim SEEDS=10000 NODES=3-50. One that fails
 # prints how to replay it.

@@ -8,8 +8,8 @@ endif()
 # Test code gains nothing from -O3 but minutes of compiling; what it tests keeps its own flags.
 add_compile_options($<$<CONFIG:Release>:-O1>)
 
-add_library(sr_test_paths STATIC paths/test_paths.cpp)
-target_include_directories(sr_test_paths PUBLIC paths)
+add_library(sr_test_paths STATIC unit/paths/test_paths.cpp)
+target_include_directories(sr_test_paths PUBLIC unit/paths)
 target_compile_definitions(sr_test_paths PRIVATE
   SR_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}"
   SR_RINGNODE="$<TARGET_FILE:ringnode>"
@@ -117,15 +117,17 @@ target_compile_definitions(replica_mutants PRIVATE SUPERVISORRING_MUTANTS)
 target_link_libraries(replica_mutants PRIVATE sr_otp GTest::gtest GTest::gtest_main)
 add_test(NAME replica_mutants COMMAND replica_mutants)
 
-# Stories: recorded text, see story/story.h.
-add_executable(story_tests story/story.cpp story/story_test.cpp)
+# Stories: recorded text, see sim/story/story.h.
+add_executable(story_tests sim/story/story.cpp sim/story/story_test.cpp)
 sr_unity(story_tests)
 target_link_libraries(story_tests PRIVATE sr_sim sr_test_paths GTest::gtest GTest::gtest_main)
 add_test(NAME story COMMAND story_tests)
 
 # The unit tests are one program, except for those of otp/ and worker/, which compile longest.
-file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/*.cpp)
-file(GLOB_RECURSE node_sources CONFIGURE_DEPENDS unit/otp/*.cpp unit/worker/*.cpp)
+file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS unit/*.cpp sim/clusters/*.cpp)
+list(FILTER unit_sources EXCLUDE REGEX "/unit/(io|paths)/")
+file(GLOB_RECURSE node_sources CONFIGURE_DEPENDS unit/otp/*.cpp unit/worker/*.cpp
+  sim/clusters/worker/*.cpp)
 list(REMOVE_ITEM unit_sources ${node_sources})
 add_executable(unit_tests ${unit_sources})
 add_executable(node_tests ${node_sources})
@@ -133,14 +135,14 @@ foreach(program unit_tests node_tests)
   target_link_libraries(${program} PRIVATE
     sr_sim sr_test_paths ErlInterface::ei
     GTest::gtest GTest::gtest_main)
-  target_include_directories(${program} PRIVATE unit)
+  target_include_directories(${program} PRIVATE unit sim/clusters)
 endforeach()
 # The tests of modules that need the same headers are one translation unit.
 foreach(group cluster_spec.map manager_handoff_embedded_postgres
     supervision_api_owners_stats_legacy_checkpoints_specs)
   string(REPLACE "_" "|" folders ${group})
   set(sources ${unit_sources})
-  list(FILTER sources INCLUDE REGEX "/unit/(storage/|placement/)?(${folders})/")
+  list(FILTER sources INCLUDE REGEX "/(unit|clusters)/(storage/|placement/)?(${folders})/")
   set_source_files_properties(${sources} PROPERTIES UNITY_GROUP ${group})
 endforeach()
 sr_unity(unit_tests)
@@ -153,8 +155,8 @@ target_compile_options(node_tests PRIVATE $<$<CONFIG:Release>:-O0>)
 add_test(NAME unit COMMAND unit_tests)
 add_test(NAME unit_node COMMAND node_tests)
 
-# ct/cpp/twin_SUITE.erl runs it against a cluster.
-add_executable(client_tests io/client/client_test.cpp)
+# system/ct/cpp/twin_SUITE.erl runs it against a cluster.
+add_executable(client_tests unit/io/client/client_test.cpp)
 target_link_libraries(client_tests PRIVATE sr_program GTest::gtest)
 target_compile_options(client_tests PRIVATE -O0)
 
@@ -162,9 +164,9 @@ add_executable(chaos_client chaos/client.cpp)
 target_link_libraries(chaos_client PRIVATE sr_program)
 target_compile_options(chaos_client PRIVATE -O0)
 
-add_subdirectory(compiler)
-add_subdirectory(fuzz)
-add_subdirectory(io)
+add_subdirectory(unit/compiler)
+add_subdirectory(sim/fuzz)
+add_subdirectory(unit/io)
 
 # `make test` builds only these, so a test of any other program needs the label `long`.
 add_custom_target(main_tests DEPENDS unit_tests ringsim tenant_db_test)

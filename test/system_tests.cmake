@@ -52,13 +52,14 @@ sr_build(prebuilt 1600 LONG NEEDS everything COMMAND ${make} static)
 set(main_suites checkpoint child commands connected dist distributed_supervisor everyday exec
   gen_serverring handoff_cpp layers messages mixed server server_habits shim two_languages)
 list(TRANSFORM main_suites APPEND _SUITE OUTPUT_VARIABLE modules)
-sr_system_test(compile_main_suites COMMAND test/ct/compile.sh ${modules})
+sr_system_test(compile_main_suites COMMAND test/system/ct/compile.sh ${modules})
 set_tests_properties(compile_main_suites PROPERTIES
   FIXTURES_SETUP main_suites COST 2000 PROCESSORS 2)
-sr_system_test(compile_suites LONG NEEDS main_suites COMMAND test/ct/compile.sh --other-suites)
+sr_system_test(compile_suites LONG NEEDS main_suites
+  COMMAND test/system/ct/compile.sh --other-suites)
 set_tests_properties(compile_suites PROPERTIES FIXTURES_SETUP suites COST 2000)
 
-sr_system_test(build_last_release LONG COMMAND .ci/in-background 5 test/releases/build.sh)
+sr_system_test(build_last_release LONG COMMAND .ci/in-background 5 test/compat/releases/build.sh)
 set_tests_properties(build_last_release PROPERTIES
   FIXTURES_SETUP last_release PROCESSORS 1 TIMEOUT 3600)
 
@@ -85,7 +86,7 @@ list(REMOVE_ITEM portable_suites commands)
 set(suites_on_otp_29 bystanders calls_in_moves checkpoint one_member server_habits)
 set(extra_suites_on_otp_29 guest membership server server_oracle)
 
-file(GLOB suites CONFIGURE_DEPENDS ct/*/*_SUITE.erl)
+file(GLOB suites CONFIGURE_DEPENDS system/ct/*/*_SUITE.erl chaos/soak/*_SUITE.erl)
 list(TRANSFORM suites REPLACE ".*/(.*)_SUITE.erl" "\\1")
 foreach(suite ${suites})
   set(options LONG NEEDS suites)
@@ -94,7 +95,7 @@ foreach(suite ${suites})
   elseif(suite STREQUAL "arm64")
     set(options EXTRA NEEDS suites)
   endif()
-  sr_system_test(${suite}_SUITE ${options} WAITS COMMAND test/ct/suite.sh ${suite}_SUITE)
+  sr_system_test(${suite}_SUITE ${options} WAITS COMMAND test/system/ct/suite.sh ${suite}_SUITE)
 endforeach()
 # The longest of the main suites would otherwise run alone at the end.
 set_tests_properties(mixed_SUITE messages_SUITE PROPERTIES COST 500)
@@ -110,18 +111,20 @@ foreach(suite ${suites_on_otp_29} ${extra_suites_on_otp_29})
     set(length EXTRA)
   endif()
   sr_system_test(${suite}_SUITE-29 ${length} WAITS NEEDS suites
-    COMMAND test/ct/suite.sh ${suite}_SUITE-29)
+    COMMAND test/system/ct/suite.sh ${suite}_SUITE-29)
 endforeach()
 
 # ---- ExUnit ------------------------------------------------------------------------------------
 
 set(kind ExUnit)
 # The tests with this lock share the machine's epmd, or build in the project's directories.
-sr_system_test(elixir_servers LOCK checkout COMMAND elixir test/elixir/server_test.exs)
-sr_system_test(legacy_stand_in LOCK checkout COMMAND sh -c "cd test/legacy && mix test")
-sr_system_test(elixir LOCK checkout COMMAND sh -c "cd test/elixir && mix test --exclude page")
-sr_system_test(manual LONG LOCK checkout COMMAND sh -c "cd test/elixir && mix test --only page")
-sr_system_test(elixir-29 LONG LOCK checkout COMMAND test/platforms/newest-elixir.sh exunit)
+sr_system_test(elixir_servers LOCK checkout COMMAND elixir test/system/elixir/server_test.exs)
+sr_system_test(legacy_stand_in LOCK checkout COMMAND sh -c "cd test/system/legacy && mix test")
+sr_system_test(elixir LOCK checkout
+  COMMAND sh -c "cd test/system/elixir && mix test --exclude page")
+sr_system_test(manual LONG LOCK checkout
+  COMMAND sh -c "cd test/system/elixir && mix test --only page")
+sr_system_test(elixir-29 LONG LOCK checkout COMMAND test/install/platforms/newest-elixir.sh exunit)
 
 list(TRANSFORM portable_suites APPEND _SUITE)
 set_property(TEST ${portable_suites} elixir elixir_servers APPEND PROPERTY LABELS portable)
@@ -183,20 +186,23 @@ endforeach()
 # ---- releases, packages and dependent projects -------------------------------------------------
 
 set(kind packages)
-sr_system_test(released_programs LONG LOCK checkout COMMAND test/releases/tests.sh --programs)
-sr_system_test(released_suites EXTRA WAITS COMMAND SUITES_AT_ONCE=1 test/releases/tests.sh --suites)
-sr_system_test(own_tools LONG COMMAND test/packages/own_tools.sh)
+sr_system_test(released_programs LONG LOCK checkout
+  COMMAND test/compat/releases/tests.sh --programs)
+sr_system_test(released_suites EXTRA WAITS
+  COMMAND SUITES_AT_ONCE=1 test/compat/releases/tests.sh --suites)
+sr_system_test(own_tools LONG COMMAND test/install/packages/own_tools.sh)
 sr_system_test(docs LONG LOCK checkout COMMAND ${make} docs)
 # These run Ninja themselves, so they wait until the builds have ended.
 sr_system_test(packages EXTRA LOCK checkout NEEDS prebuilt COMMAND ${make} test-packages)
 sr_system_test(dependency LONG LOCK checkout NEEDS prebuilt COMMAND ${make} test-dependency)
 sr_system_test(app_package LONG LOCK checkout NEEDS prebuilt COMMAND ${make} test-app-package)
-sr_system_test(workers EXTRA NEEDS prebuilt COMMAND test/dependency/workers.sh)
-sr_system_test(workers-29 EXTRA NEEDS prebuilt COMMAND test/platforms/newest-elixir.sh workers)
+sr_system_test(workers EXTRA NEEDS prebuilt COMMAND test/install/dependency/workers.sh)
+sr_system_test(workers-29 EXTRA NEEDS prebuilt
+  COMMAND test/install/platforms/newest-elixir.sh workers)
 sr_system_test(readme-29 EXTRA LOCK checkout NEEDS prebuilt
-  COMMAND test/platforms/newest-elixir.sh readme)
+  COMMAND test/install/platforms/newest-elixir.sh readme)
 sr_system_test(example LONG COMMAND ${make} test-example)
-sr_system_test(example-29 EXTRA COMMAND test/platforms/newest-elixir.sh shop)
+sr_system_test(example-29 EXTRA COMMAND test/install/platforms/newest-elixir.sh shop)
 
 # ---- benchmarks --------------------------------------------------------------------------------
 

@@ -1,7 +1,7 @@
 %% Reads each kind of setting as people type it. The functions raise an error for a wrong value.
 %%
 %% cnode/program/files/typed_values.h has the same rules for flags. The tests of both read
-%% test/golden/typed_values.txt.
+%% test/compat/golden/typed_values.txt.
 -module(supervisorring_typed).
 
 -export([is_blank/1, without_blanks/1]).

@@ -1,8 +1,8 @@
 %% The row `starts' of bench.erl: the calls that change or find a child, and a join.
 %%
 %% BEAM members with `sync: false' take turns with the stand-in of the legacy library
-%% (test/legacy), and with the release in EARLIER if that names a built checkout. There is one
-%% caller, whose ids belong to all members. CPU times are sums over all BEAMs and port programs.
+%% (test/system/legacy), and with the release in EARLIER if that names a built checkout. There is
+%% one caller, whose ids belong to all members. CPU times are sums over all BEAMs and port programs.
 -module(bench_starts).
 
 -export([rows/0, ring/3]).
@@ -102,7 +102,8 @@ start({_, Node} = Member, Dir, #{app := App, program := Program} = Release, Join
 %% Its module `supervisorring' comes before ours in the code path.
 legacy_ring(Dir) ->
     Ebin = filename:join(Dir, "legacy"),
-    "0\n" = os:cmd(["elixirc -o ", Ebin, " $(find ../legacy/lib -name '*.ex') >&2; echo $?"]),
+    "0\n" = os:cmd(["elixirc -o ", Ebin,
+                    " $(find ../system/legacy/lib -name '*.ex') >&2; echo $?"]),
     Elixir = os:cmd("elixir -e 'IO.write(Path.dirname(:code.lib_dir(:elixir)))'"),
     Release = #{ebin => Ebin, flags => ["-pa", Elixir ++ "/elixir/ebin", Elixir ++ "/logger/ebin"]},
 

@@ -38,7 +38,7 @@ epmd_pid=$!
 umask 077
 head -c 24 /dev/urandom | od -An -tx1 | tr -d ' \n' >"$dir/cookie"
 mkdir "$dir/ebin"
-printf '%s\n' bench*.erl ../ct/support/slow_wire.erl ../../erl/*/*.erl |
+printf '%s\n' bench*.erl ../system/ct/support/slow_wire.erl ../../erl/*/*.erl |
   xargs -P "$(nproc)" -n 32 erlc -W0 -o "$dir/ebin"
 if wanted distance; then
   "${CXX:-g++}" -std=c++23 -Wall -Wextra -fPIC -shared slow_sync.cpp -o "$dir/slow_sync.so"

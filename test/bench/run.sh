@@ -10,7 +10,7 @@
 # bench_distance.erl lists the parts of `distance`, from which BENCH_PARTS selects.
 set -eu
 [ -z "${EARLIER:-}" ] || EARLIER=$(cd "$EARLIER" && pwd)
-# test/releases/build.sh optimises little, which would flatter this release.
+# test/compat/releases/build.sh optimises little, which would flatter this release.
 if grep -qs '^CMAKE_BUILD_TYPE:STRING=None' "${EARLIER:-}/_build/release/CMakeCache.txt"; then
   echo "$EARLIER is not optimised. Run 'make erl' in a new checkout of that release." >&2
   exit 2

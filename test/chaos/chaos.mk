@@ -17,7 +17,7 @@ chaos-crashes: ## let C++ code crash and loop, with fresh seeds
 
 # Calls to children on demand, with each store. `make test-all` runs three kills.
 chaos-kills: ## kill members under calls to servers
-	@KILLS=$(or $(KILLS),100) test/ct/run.sh server_kills_SUITE
+	@KILLS=$(or $(KILLS),100) test/system/ct/run.sh server_kills_SUITE
 
 # A year of deploys with each store: make deploys REPLACEMENTS=365 STATES=100000.
 deploys: ## take the README's release through many deploys

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <thread>
 
-#include "../ct/workers/damage.h"
+#include "../system/ct/workers/damage.h"
 #include "journal.h"
 #include "supervisorring/actor_asio.h"
 #include "supervisorring/durable.h"

@@ -23,7 +23,7 @@ digest() {
 
 # Prints the directory of the compiled modules.
 compile_modules() {
-  netns=$root/test/ct/support/netns.erl
+  netns=$root/test/system/ct/support/netns.erl
   set -- "$here"/lib/*.ex "$here"/lib/*/*.ex
   target=$out/ebin-$(digest "$netns" "$@")
   if [ ! -d "$target" ]; then
@@ -37,7 +37,7 @@ compile_modules() {
 # Prints the directory of the compiled stand-in for the legacy libraries.
 compile_legacy() {
   export MIX_ENV=prod MIX_BUILD_PATH="$out/legacy"
-  (cd "$root/test/legacy" && mix compile >&2) || exit
+  (cd "$root/test/system/legacy" && mix compile >&2) || exit
   echo "$out/legacy/lib/legacy/ebin"
 }
 
@@ -151,7 +151,7 @@ case ${1:-} in
     done
     ;;
   upgrade)
-    earlier=${EARLIER:-$("$root/test/releases/build.sh")}
+    earlier=${EARLIER:-$("$root/test/compat/releases/build.sh")}
     [ -n "$earlier" ] || exit 0
     for STORE in ${STORE:-embedded postgres}; do
       export STORE

@@ -40,7 +40,7 @@
 
 // g++ has all libraries of a process share the static data of a template, by the names of its
 // arguments. Two libraries may each have a `struct State`, so whatever has such data for a user's
-// type needs this mark. That includes std::visit. test/compiler/statics.sh checks it.
+// type needs this mark. That includes std::visit. test/unit/compiler/statics.sh checks it.
 #define SR_PER_LIBRARY [[gnu::visibility("hidden")]]
 
 namespace supervisorring {

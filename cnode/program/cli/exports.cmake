@@ -1,5 +1,5 @@
 # What ringnode exports for workers in shared objects: the classes, namespaces and functions of the
-# public headers. Anything more would replace a worker's own symbols. test/compiler/exports.sh
+# public headers. Anything more would replace a worker's own symbols. test/unit/compiler/exports.sh
 # compares this list with the headers.
 set(api
   ActorBase Activated BadTerm CNode Client GenServer GenServerring StreamBase Term TestWorkerBase

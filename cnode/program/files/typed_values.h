@@ -1,7 +1,7 @@
 // Reads each kind of setting as people type it, for the flags and the library's options.
 //
 // A BEAM needs its settings before it has a port program, so erl/base/supervisorring_typed.erl has
-// the same rules. The tests of both read test/golden/typed_values.txt.
+// the same rules. The tests of both read test/compat/golden/typed_values.txt.
 //
 // White space, a byte order mark and one pair of quotes around a value are ignored. A boolean is
 // true, yes, on or 1, or their opposites, and a flag takes one as in --sync=false. A blank value

@@ -1,7 +1,7 @@
 defmodule Chaos.Network do
   @moduledoc """
-  Gives each member a host of `test/ct/support/netns.erl` with its own epmd, and breaks or delays
-  the links. The driver's namespace is the hub, so it reaches all members during any cut.
+  Gives each member a host of `test/system/ct/support/netns.erl` with its own epmd, and breaks or
+  delays the links. The driver's namespace is the hub, so it reaches all members during any cut.
   """
   import Chaos.Member, only: [address: 1, number: 1]
 

@@ -1,4 +1,4 @@
-// Against what a real OTP wrote: test/golden.
+// Against what a real OTP wrote: test/compat/golden.
 #include <algorithm>
 #include <fstream>
 #include <nlohmann/json.hpp>

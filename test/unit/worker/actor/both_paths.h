@@ -1,5 +1,5 @@
 // Compares direct_codec.h with the codecs, on types that a seed composes at compile time. It serves
-// direct_codec_test.cpp and test/fuzz/direct_fuzz.cpp.
+// direct_codec_test.cpp and test/sim/fuzz/direct_fuzz.cpp.
 #pragma once
 
 #include <deque>

@@ -1,4 +1,4 @@
-// The hooks of an Actor are called. test/compiler/errors.txt has those that could not be.
+// The hooks of an Actor are called. test/unit/compiler/errors.txt has those that could not be.
 #include <gtest/gtest.h>
 
 #include <memory>

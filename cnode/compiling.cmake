@@ -5,6 +5,11 @@ if(PROJECT_IS_TOP_LEVEL)
   # Plain ccache never hits with the precompiled headers.
   if(NOT DEFINED CMAKE_CXX_COMPILER_LAUNCHER OR CMAKE_CXX_COMPILER_LAUNCHER MATCHES "(^|/)ccache$")
     set(CMAKE_CXX_COMPILER_LAUNCHER sh ${PROJECT_SOURCE_DIR}/scripts/cached)
+    # ccache guesses the compiler from its name. It does not know a script that is named c++, and
+    # then refuses each unit that uses a precompiled header.
+    if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+      list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_COMPILERTYPE=gcc)
+    endif()
   endif()
   # __FILE__ would otherwise tie an object file to its checkout.
   add_compile_options(-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)

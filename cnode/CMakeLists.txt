@@ -38,12 +38,14 @@ function(sr_module name)
   endforeach()
   sr_unity(sr_${name})
   # A build of one source at a time has no precompiled header, and so shows a missing include.
-  # sr_otp has -O2, and newer versions of g++ refuse its header for the others, which have -O1.
-  if(SUPERVISORRING_UNITY AND name MATCHES "^(otp|cluster)$")
+  # sr_otp has -O2, for which g++ refuses that header. One of its own costs more than it saves.
+  if(NOT SUPERVISORRING_UNITY OR CMAKE_DISABLE_PRECOMPILE_HEADERS OR name STREQUAL otp)
+    return()
+  elseif(name STREQUAL cluster)
     target_precompile_headers(sr_${name} PRIVATE <algorithm> <chrono> <deque> <functional> <map>
       <memory> <optional> <random> <ranges> <set> <string> <unordered_map> <unordered_set>
-      <variant> <vector> <supervisorring/term.h>)
-  elseif(SUPERVISORRING_UNITY AND NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
+      <variant> <vector> <otp/node/process.h>)
+  else()
     target_precompile_headers(sr_${name} REUSE_FROM sr_cluster)
   endif()
 endfunction()

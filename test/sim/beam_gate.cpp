@@ -63,7 +63,7 @@ class BeamGate : public Process {
     child.open.push_back(std::move(call));
   }
 
-  void close_calls(ProcessContext& context, const std::function<bool(const Call&)>& is_over) {
+  void close_calls(ProcessContext& context, const SharedFunction<bool(const Call&)>& is_over) {
     for (auto& [id, child] : children_) {
       std::erase_if(child.held, is_over);
       std::erase_if(child.open, [&](const Call& call) {

@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 
+#include "otp/util/shared_function.h"
 #include "sim_beam.h"
 
 namespace supervisorring::sim {
@@ -25,7 +26,7 @@ struct ChildRow {
 
 struct Shim {
   // Gets {ok, Value} or {Kind, Reason}.
-  using Answered = std::function<void(ProcessContext&, const Term& answer)>;
+  using Answered = SharedFunction<void(ProcessContext&, const Term& answer)>;
 
   // Tells the program that runs now, and no successor.
   static void report(ProcessContext& context, const Term& input) {

@@ -1,13 +1,13 @@
 // Service during a fault: which members have to be ready, as the injected faults alone imply it.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "cluster/views/view.h"
+#include "otp/util/shared_function.h"
 #include "supervisorring/time.h"
 
 namespace supervisorring::sim {
@@ -23,7 +23,7 @@ struct LastingFault {
   std::vector<std::string> sound;  // These members run, and their disks work.
   Names current;                   // These have been ready, and have not restarted since.
   bool has_bad_disk;  // The sound members then have to be more than half of the voters.
-  std::function<bool(const std::string&, const std::string&)> are_linked;
+  SharedFunction<bool(const std::string&, const std::string&)> are_linked;
 };
 
 // A quorum has to be ready if one is sound, fully connected, and has a member that is current.

@@ -13,7 +13,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -22,6 +21,7 @@
 #include <string>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "supervisorring/term.h"
 #include "worker/server/server_record.h"
 
@@ -56,7 +56,7 @@ struct CounterHome {
   Bank bank = Bank::none;
   std::shared_ptr<std::multiset<std::string>> copies;
   std::shared_ptr<Executions> executions;
-  std::function<void(const std::string& line)> trace;  // empty: none
+  SharedFunction<void(const std::string& line)> trace;  // empty: none
   bool has_large_states = false;  // for a third of the ids. REQUIRES: `journals`
   bool has_rows = false;          // REQUIRES: `bank`
   bool has_conflict = true;

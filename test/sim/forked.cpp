@@ -44,7 +44,7 @@ void print_alone(const std::string& text) {
 
 }  // namespace
 
-void Forked::run(std::string if_killed, const std::function<Told()>& work) {
+void Forked::run(std::string if_killed, const SharedFunction<Told()>& work) {
   print_alone("");  // makes the lock that children share
   while (living_.size() >= at_once_) wait_for_one();
   const pid_t child = fork_flushed();
@@ -71,7 +71,7 @@ std::uint64_t Forked::finish() {
   return failed_;
 }
 
-std::optional<std::uint64_t> ask_child(const std::function<std::uint64_t()>& work) {
+std::optional<std::uint64_t> ask_child(const SharedFunction<std::uint64_t()>& work) {
   int ends[2];
   if (pipe(ends) != 0) give_up("pipe");
   const pid_t child = fork_flushed();

@@ -8,10 +8,11 @@
 #include <sys/types.h>
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
 #include <string>
+
+#include "otp/util/shared_function.h"
 
 namespace supervisorring::sim {
 
@@ -30,7 +31,7 @@ class Forked {
 
   // Waits until fewer than `at_once` children live. The child prints its text in one piece.
   // `if_killed` is printed if a signal ends it, before the signal's name.
-  void run(std::string if_killed, const std::function<Told()>& work);
+  void run(std::string if_killed, const SharedFunction<Told()>& work);
   // Waits until all have ended, and says how many have failed.
   std::uint64_t finish();
 
@@ -43,6 +44,6 @@ class Forked {
 };
 
 // What `work` answers in a child of its own; nullopt: the child ended without an answer.
-std::optional<std::uint64_t> ask_child(const std::function<std::uint64_t()>& work);
+std::optional<std::uint64_t> ask_child(const SharedFunction<std::uint64_t()>& work);
 
 }  // namespace supervisorring::sim

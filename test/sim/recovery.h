@@ -21,6 +21,7 @@
 #include <string>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "sim_cluster.h"
 
 namespace supervisorring::sim {
@@ -51,7 +52,7 @@ std::optional<RecoverySteps> read_recovery_steps(const std::string& text);
 
 class Recovery {
  public:
-  using Trace = std::function<void(const std::string& line)>;
+  using Trace = SharedFunction<void(const std::string& line)>;
   explicit Recovery(Trace trace = {});
 
   RecoverySteps possible_steps() const;

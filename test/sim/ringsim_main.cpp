@@ -399,7 +399,7 @@ Forked::Told live_serverring(const Life& life, const Options& options) {
           true};
 }
 
-using HowToLive = std::function<Forked::Told(const Life&)>;
+using HowToLive = supervisorring::SharedFunction<Forked::Told(const Life&)>;
 
 std::uint64_t live_here(const std::vector<Life>& lives, const Options& options,
                         const HowToLive& how) {

@@ -116,7 +116,7 @@ ScenarioResult Scenario::live(std::uint64_t seed) {
 
 // ---- time -----------------------------------------------------------------------------------
 
-void Scenario::at(Duration after, std::function<void()> what) {
+void Scenario::at(Duration after, SharedFunction<void()> what) {
   agenda_.emplace(std::pair{cluster_.network().time().now + after, ++last_agenda_},
                   std::move(what));
 }
@@ -445,7 +445,7 @@ std::vector<std::string> Scenario::must_run() const {
   return ids;
 }
 
-void Scenario::lose(const std::function<void()>& what) {
+void Scenario::lose(const SharedFunction<void()>& what) {
   std::set<std::string> known;
   const auto is_known = [this](const std::string& id, AddedChild::State state) {
     return cluster_.anybody_knows(

@@ -28,7 +28,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -42,6 +41,7 @@
 #include "check_service.h"
 #include "ledger.h"
 #include "orders.h"
+#include "otp/util/shared_function.h"
 #include "random.h"
 #include "sim_cluster.h"
 
@@ -89,7 +89,7 @@ struct ScenarioOptions {
   // Writes are synced, every member comes back with its disk, and so no checkpoint may be lost.
   bool sync = false;
   std::string strategy = "one_for_one";
-  std::function<void(const std::string& line)> trace = {};  // empty: none
+  SharedFunction<void(const std::string& line)> trace = {};  // empty: none
 };
 
 struct ScenarioResult {
@@ -118,7 +118,7 @@ class Scenario {
 
   // scenario.cpp: the course of a run
   void pass(Duration time);  // and does what the agenda holds
-  void at(Duration after, std::function<void()> what);
+  void at(Duration after, SharedFunction<void()> what);
   void grow();
   void live_parted();
   void split_once();
@@ -140,7 +140,7 @@ class Scenario {
   std::vector<std::string> must_run() const;
   // `what` ends members or empties their disks, and the ledger notes which answers nobody knows
   // then.
-  void lose(const std::function<void()>& what);
+  void lose(const SharedFunction<void()>& what);
   std::optional<std::string> check_children();
 
   // scenario_updates.cpp
@@ -157,7 +157,7 @@ class Scenario {
   void note_replicas();
 
   // scenario_servers.cpp
-  using Obstacle = std::function<std::optional<std::string>()>;
+  using Obstacle = SharedFunction<std::optional<std::string>()>;
   void live_servers();
   void import_states();
   void spend_voucher(const std::string& by, std::int64_t number);
@@ -305,7 +305,7 @@ class Scenario {
   Instant stamped_at_{};
   std::string stamp_;  // of that instant, for its many effects
 
-  std::map<std::pair<Instant, std::uint64_t>, std::function<void()>> agenda_;
+  std::map<std::pair<Instant, std::uint64_t>, SharedFunction<void()>> agenda_;
   std::uint64_t last_agenda_ = 0;
   std::vector<std::string> names_;     // all members that may ever be
   std::set<std::string> ever_;         // all that have been started

@@ -365,7 +365,7 @@ class BeamPort : public Process {
     shim_->rows.emplace(*context.spawn(new_beam_proxy(shim_), {}), std::move(row));
   }
 
-  void discard_if(ProcessContext& context, const std::function<bool(const ChildRow&)>& unwanted) {
+  void discard_if(ProcessContext& context, const SharedFunction<bool(const ChildRow&)>& unwanted) {
     std::erase_if(shim_->rows, [&](const auto& each) {
       if (!unwanted(each.second)) return false;
       context.exit_signal(each.first, atom("kill"));

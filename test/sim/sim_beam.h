@@ -7,10 +7,9 @@
 // worker process.
 #pragma once
 
-#include <functional>
-
 #include "api/rpc/composition.h"
 #include "counter_state.h"
+#include "otp/util/shared_function.h"
 #include "sim_disk.h"
 
 namespace supervisorring::sim {
@@ -21,13 +20,13 @@ struct BeamConfig {
   bool migrates = true;  // the module has migrate/3. It has conflict/3 unless on demand
   std::shared_ptr<const CounterHome> counters;
   // Reads the member's files, at each start of its program.
-  std::function<CompositionConfig()> configure;
+  SharedFunction<CompositionConfig()> configure;
   // Called when the program halts with Composition::has_left_its_data().
-  std::function<void()> on_data_left;
+  SharedFunction<void()> on_data_left;
   // Called when it halts because its cluster is superseded. The next program starts at once.
-  std::function<void()> on_superseded;
+  SharedFunction<void()> on_superseded;
   // If it is given, it registers the class of the servers on demand.
-  std::function<void(WorkerRegistry&)> add_class = {};
+  SharedFunction<void(WorkerRegistry&)> add_class = {};
 
   bool is_on_demand() const { return flags.is_map() && flags.find("on_demand") != nullptr; }
 };

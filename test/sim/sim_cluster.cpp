@@ -465,7 +465,7 @@ void SimCluster::advance(Duration by) {
   run_until([] { return false; }, by);
 }
 
-bool SimCluster::run_until(const std::function<bool()>& condition, Duration at_most) {
+bool SimCluster::run_until(const SharedFunction<bool()>& condition, Duration at_most) {
   const Instant end = net_.time().now + at_most;
   while (!condition()) {
     const Instant now = net_.time().now;
@@ -479,7 +479,7 @@ bool SimCluster::run_until(const std::function<bool()>& condition, Duration at_m
 }
 
 std::optional<Term> SimCluster::await(
-    const std::string& from, const std::function<void(ProcessContext&, CallContinuation)>& ask) {
+    const std::string& from, const SharedFunction<void(ProcessContext&, CallContinuation)>& ask) {
   auto result = std::make_shared<std::optional<CallResult>>();
   net_.run(from, [ask, result](ProcessContext& context) {
     ask(context, [result](ProcessContext&, CallResult ended) { *result = std::move(ended); });

@@ -6,7 +6,6 @@
 // Legacy members and BEAM members run it with counters of their own kind.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -16,6 +15,7 @@
 
 #include "api/rpc/composition.h"
 #include "counter_state.h"
+#include "otp/util/shared_function.h"
 #include "sim_disk.h"
 #include "sim_network.h"
 #include "sim_state_disk.h"
@@ -32,7 +32,7 @@ struct SimClusterOptions {
   std::string strategy = "one_for_one";
   // If given, members read the supervisor from the node dev@h, which answers each question after
   // this time.
-  std::function<Duration()> definition_after;
+  SharedFunction<Duration()> definition_after;
   std::optional<HashFormat> definition_format;  // by which dev@h hashes; none: it does not say
   // The supervisor names no handler: members keep the list of added children, each on its SimDisk.
   bool keeps_list = false;
@@ -43,7 +43,7 @@ struct SimClusterOptions {
   bool registered = true;   // false: counters have no names, and are called by their ids
   bool stop_first = false;  // the order of handoffs
   bool migrates = true;     // the supervisor's module has migrate/3 on BEAM members
-  std::function<void(const std::string& line)> trace =
+  SharedFunction<void(const std::string& line)> trace =
       {};                       // of the counters' journals; empty: none
   bool states_on_disk = false;  // REQUIRES: `keeps_list`
   bool sync = false;            // children and checkpoints are acknowledged from the disks
@@ -124,7 +124,7 @@ class SimCluster {
   bool is_beam(const std::string& name) const { return members_.at(name)->is_beam; }
   // Calls supervisorring:`function` on a member. `then` gets the answer in the process that asked.
   // If the member ends before, `then` is never called.
-  using Answered = std::function<void(ProcessContext&, const Term& answer)>;
+  using Answered = SharedFunction<void(ProcessContext&, const Term& answer)>;
   void order(const std::string& name, const std::string& function, std::vector<Term> arguments,
              Answered then);
   // No callback of the member's children runs until then.
@@ -177,7 +177,7 @@ class SimCluster {
   bool anybody_knows(const std::string& id, SimDisk::Knows what) const;
 
   void advance(Duration by);
-  bool run_until(const std::function<bool()>& condition, Duration at_most);
+  bool run_until(const SharedFunction<bool()>& condition, Duration at_most);
 
   // ---- asking, from the member `from`; time goes on until the answer is there ---------------
   // `to`: a local name, {Name, Node}, or another term that a call can go to. nullopt: no answer.
@@ -205,7 +205,7 @@ class SimCluster {
   // Says when it has work or results, so that a great cluster need not be searched for them.
   class Pool : public InlineWorkerPool {
    public:
-    explicit Pool(std::function<void()> busy, std::function<void()> wake)
+    explicit Pool(SharedFunction<void()> busy, SharedFunction<void()> wake)
         : InlineWorkerPool(std::move(wake)), busy_(std::move(busy)) {}
     void schedule(std::shared_ptr<Strand> strand) override {
       busy_();
@@ -213,10 +213,10 @@ class SimCluster {
     }
 
    private:
-    std::function<void()> busy_;
+    SharedFunction<void()> busy_;
   };
   struct Member {
-    Member(std::function<void()> busy, std::function<void()> wake)
+    Member(SharedFunction<void()> busy, SharedFunction<void()> wake)
         : pool(std::move(busy), std::move(wake)), runtime(pool) {}
     WorkerRegistry registry;
     Pool pool;
@@ -255,7 +255,7 @@ class SimCluster {
   Duration until_next_turn(Instant end) const;
   void bury_halted();
   std::optional<Term> await(const std::string& from,
-                            const std::function<void(ProcessContext&, CallContinuation)>& ask);
+                            const SharedFunction<void(ProcessContext&, CallContinuation)>& ask);
 
   SimClusterOptions options_;
   Release release_;

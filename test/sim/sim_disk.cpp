@@ -31,7 +31,7 @@ std::vector<replica::Row> SimDisk::rows() const {
   return rows;
 }
 
-void SlowDisk::begin(std::int64_t number, std::function<void()> write) {
+void SlowDisk::begin(std::int64_t number, SharedFunction<void()> write) {
   const Instant before = under_way_.empty() ? Instant{} : under_way_.back().at;
   under_way_.push_back({std::max(before, written_at_()), number, std::move(write)});
 }

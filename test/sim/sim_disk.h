@@ -5,11 +5,11 @@
 #pragma once
 
 #include <deque>
-#include <functional>
 #include <map>
 #include <optional>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "storage/specs/replicated_lists.h"
 
 namespace supervisorring::sim {
@@ -33,7 +33,7 @@ inline constexpr const char* kSuperseded = "the cluster has been recovered witho
 class SlowDisk {
  public:
   // `written_at`: when a write that begins now will be on disk.
-  explicit SlowDisk(std::function<Instant()> written_at) : written_at_(std::move(written_at)) {}
+  explicit SlowDisk(SharedFunction<Instant()> written_at) : written_at_(std::move(written_at)) {}
   virtual ~SlowDisk() = default;
 
   std::optional<Instant> next() const;
@@ -46,16 +46,16 @@ class SlowDisk {
   virtual void lose() = 0;
 
  protected:
-  void begin(std::int64_t number, std::function<void()> write);
+  void begin(std::int64_t number, SharedFunction<void()> write);
   void drop_waiting() { under_way_.resize(std::min<std::size_t>(under_way_.size(), 1)); }
 
  private:
   struct Write {
     Instant at;
     std::int64_t number;
-    std::function<void()> write;
+    SharedFunction<void()> write;
   };
-  std::function<Instant()> written_at_;
+  SharedFunction<Instant()> written_at_;
   std::deque<Write> under_way_;
 };
 

@@ -162,13 +162,13 @@ void SimMembership::kill(std::size_t index) {
 
 // Does nothing if that life of the member is over by then.
 void SimMembership::answer_at(Duration after, std::size_t to,
-                              std::function<void(Membership&)> what) {
+                              SharedFunction<void(Membership&)> what) {
   at(after, [this, to, life = members_[to].life, what = std::move(what)] {
     if (members_[to].core && members_[to].life == life) input(to, what);
   });
 }
 
-void SimMembership::input(std::size_t index, const std::function<void(Membership&)>& what) {
+void SimMembership::input(std::size_t index, const SharedFunction<void(Membership&)>& what) {
   Member& member = members_[index];
   what(*member.core);
   for (auto& effect : member.core->take_effects()) perform(index, effect);
@@ -266,7 +266,7 @@ void SimMembership::send(std::size_t from, const Term& to, const Term& message) 
 }
 
 void SimMembership::deliver(std::size_t from, std::size_t to,
-                            std::function<void(Membership&)> what) {
+                            SharedFunction<void(Membership&)> what) {
   ++messages_;
   if (!is_lost() && reaches(members_[from], members_[to])) answer_at(delay(), to, std::move(what));
 }

@@ -7,7 +7,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -18,6 +17,7 @@
 
 #include "cluster/gossip/membership.h"
 #include "event_queue.h"
+#include "otp/util/shared_function.h"
 #include "random.h"
 
 namespace supervisorring::sim {
@@ -28,7 +28,7 @@ struct MembershipOptions {
   std::size_t kills = 10;
   std::size_t cut = 40;         // members to cut off; some may be drawn twice
   std::uint64_t loss = 20'000;  // of a million messages, while there are faults
-  std::function<void(const std::string& line)> trace;
+  SharedFunction<void(const std::string& line)> trace;
 };
 
 struct MembershipResult {
@@ -74,15 +74,15 @@ class SimMembership {
   void wake(std::size_t index);
   void kill(std::size_t index);
   void connect(std::size_t from, const Term& node);
-  void answer_at(Duration after, std::size_t to, std::function<void(Membership&)> what);
-  void input(std::size_t index, const std::function<void(Membership&)>& what);
-  void at(Duration after, std::function<void()> what) {
+  void answer_at(Duration after, std::size_t to, SharedFunction<void(Membership&)> what);
+  void input(std::size_t index, const SharedFunction<void(Membership&)>& what);
+  void at(Duration after, SharedFunction<void()> what) {
     events_.put(now_ + after, std::move(what));
   }
   void pass(Duration time);
   void perform(std::size_t from, membership::Effect& effect);
   void send(std::size_t from, const Term& to, const Term& message);
-  void deliver(std::size_t from, std::size_t to, std::function<void(Membership&)> what);
+  void deliver(std::size_t from, std::size_t to, SharedFunction<void(Membership&)> what);
   void say_hello(std::size_t from, std::size_t to);
   void tell(std::size_t from, const Term& node, const Term& body);
   void ask(std::size_t from, const Term& node, RingSet set);
@@ -106,7 +106,7 @@ class SimMembership {
   };
   // The last answers to get_all and get_up. Mostly the next one is the same.
   std::optional<Answer> answers_[2];
-  EventQueue<std::function<void()>> events_;
+  EventQueue<SharedFunction<void()>> events_;
   std::set<std::pair<Instant, std::size_t>> timers_;
   std::uint64_t messages_ = 0;
   bool losing_ = false;

@@ -126,7 +126,7 @@ void SimNetwork::remove_machine(const std::string& name, bool peers_see_it) {
   nodes_.erase(name);
 }
 
-void SimNetwork::run(const std::string& name, std::function<void(ProcessContext&)> what) {
+void SimNetwork::run(const std::string& name, SharedFunction<void(ProcessContext&)> what) {
   Machine& machine = nodes_.at(name);
   machine.node->run(std::move(what), time_of(machine));
   carry_out(machine);
@@ -288,7 +288,7 @@ void SimNetwork::send_to_side(std::uint64_t number, int side, Event event) {
   schedule(std::move(event), last - now_);
 }
 
-void SimNetwork::release_if(const std::function<bool(const Side& from, const Side& to)>& which) {
+void SimNetwork::release_if(const SharedFunction<bool(const Side& from, const Side& to)>& which) {
   std::vector<Place> ways;
   for (const auto& [way, events] : held_) {
     const Connection& connection = connections_.at(way.first);
@@ -388,7 +388,7 @@ void SimNetwork::advance(Duration by) {
   now_ = until;
 }
 
-bool SimNetwork::run_until(const std::function<bool()>& condition, Duration at_most) {
+bool SimNetwork::run_until(const SharedFunction<bool()>& condition, Duration at_most) {
   const Instant until = now_ + at_most;
   while (!condition()) {
     if (!step(until)) {

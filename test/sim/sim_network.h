@@ -19,6 +19,7 @@
 #include "cluster/crdt/broken_invariant.h"
 #include "event_queue.h"
 #include "otp/node/node.h"
+#include "otp/util/shared_function.h"
 #include "sim_epmd.h"
 
 namespace supervisorring::sim {
@@ -45,7 +46,7 @@ class SimNetwork {
   void vanish(const std::string& name);
   // Node::run, and all that follows at this instant. A node whose epmd has not answered yet keeps
   // `what` for later, so what it captures must live until then.
-  void run(const std::string& name, std::function<void(ProcessContext&)> what);
+  void run(const std::string& name, SharedFunction<void(ProcessContext&)> what);
   void workers_ready(const std::string& name);
   // Sets how far the node's wall clock is off. A restart keeps that.
   void skew_wall_clock(const std::string& name, std::chrono::microseconds by);
@@ -91,7 +92,7 @@ class SimNetwork {
   // Goes on until no node has anything to do now. Aborts after a million steps.
   void drive();
   void advance(Duration by);
-  bool run_until(const std::function<bool()>& condition, Duration at_most);
+  bool run_until(const SharedFunction<bool()>& condition, Duration at_most);
   // When something happens next by itself; nullopt: never.
   std::optional<Instant> next_event() const;
   Time time() const;
@@ -112,14 +113,14 @@ class SimNetwork {
   std::map<std::string, Bytes>& files(const std::string& node) { return files_[node]; }
   // It writes the files `views` and `lineage` from now on.
   using WriteViews =
-      std::function<void(const std::string& node, const std::string& file, Bytes content)>;
+      SharedFunction<void(const std::string& node, const std::string& file, Bytes content)>;
   void write_views_by(WriteViews write) { write_views_ = std::move(write); }
   // Called with every effect of every node, before it is carried out.
-  void on_effect(std::function<void(const std::string& node, const Effect&)> observer) {
+  void on_effect(SharedFunction<void(const std::string& node, const Effect&)> observer) {
     observer_ = std::move(observer);
   }
   // The node logs a broken invariant as an error, which fails the run.
-  void check_after_each_input(const std::string& name, std::function<BrokenInvariant()> check) {
+  void check_after_each_input(const std::string& name, SharedFunction<BrokenInvariant()> check) {
     nodes_.at(name).check_invariants = std::move(check);
   }
   // The most SendBytes for one connection in one step. More than one would be a mistake.
@@ -164,7 +165,7 @@ class SimNetwork {
     std::optional<Instant> next;  // its next time-out
     bool started = false;
     std::unordered_map<ConnectionId, Place> sides;
-    std::function<BrokenInvariant()> check_invariants;
+    SharedFunction<BrokenInvariant()> check_invariants;
   };
   using Pair = std::pair<std::string, std::string>;
 
@@ -190,7 +191,7 @@ class SimNetwork {
   Side side_of(const std::string& node, const std::string& host, ConnectionId id, bool open,
                std::uint16_t port = 0);
   void release(std::vector<Place> ways);
-  void release_if(const std::function<bool(const Side& from, const Side& to)>& which);
+  void release_if(const SharedFunction<bool(const Side& from, const Side& to)>& which);
 
   void carry_out(Machine& machine);
   void carry_out(Machine& machine, const OpenConnection& effect);
@@ -241,7 +242,7 @@ class SimNetwork {
     std::optional<Bytes> before;
   };
   std::map<std::string, std::map<std::string, Unwritten>> unwritten_;  // as files_
-  std::function<void(const std::string&, const Effect&)> observer_;
+  SharedFunction<void(const std::string&, const Effect&)> observer_;
   std::size_t largest_batch_ = 0;
 };
 

@@ -8,7 +8,6 @@
 // second, and forget who was away.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -19,6 +18,7 @@
 
 #include "cluster/serverring/ring_member.h"
 #include "event_queue.h"
+#include "otp/util/shared_function.h"
 #include "random.h"
 
 namespace supervisorring::sim {
@@ -27,7 +27,7 @@ struct ServerringOptions {
   std::uint64_t seed = 1;
   std::size_t nodes = 5;
   std::size_t legacy = 0;  // of them
-  std::function<void(const std::string& line)> trace;
+  SharedFunction<void(const std::string& line)> trace;
 };
 
 struct ServerringResult {
@@ -66,9 +66,9 @@ class SimServerring {
     bool removed = false;
     bool unsure = false;  // who knew of it, or of its removal, may all have ended
   };
-  using Input = std::function<void(RingMember&)>;
+  using Input = SharedFunction<void(RingMember&)>;
 
-  void at(Duration after, std::function<void()> what) {
+  void at(Duration after, SharedFunction<void()> what) {
     events_.put(now_ + after, std::move(what));
   }
   Duration delay() {
@@ -111,7 +111,7 @@ class SimServerring {
   // connection closed never arrives.
   std::map<std::pair<std::size_t, std::size_t>, Instant> last_arrival_;
   std::map<std::pair<std::size_t, std::size_t>, int> connection_;
-  EventQueue<std::function<void()>> events_;
+  EventQueue<SharedFunction<void()>> events_;
   std::map<std::int64_t, Write> writes_;
   std::uint64_t messages_ = 0;
   std::string refused_;

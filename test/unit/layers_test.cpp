@@ -118,7 +118,8 @@ TEST(Layers, TheStateMachinesKnowNeitherProcessesNorWorkers) {
 TEST(Layers, TheBackendsOfTheStoreKnowNoTerms) {
   expect_free_of(
       {"storage/embedded", "storage/postgres/records.cpp", "storage/postgres/schema.cpp"},
-      {"otp/", "supervisorring/term.h", "supervisorring/external_format.h"});
+      {"otp/dist", "otp/node", "otp/supervisor", "otp/term", "supervisorring/term.h",
+       "supervisorring/external_format.h"});
 }
 
 TEST(Layers, OnlyAssemblyAndReportsSeeTheWholeMember) {

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "sim_network.h"
 
 namespace supervisorring {
@@ -47,7 +48,7 @@ class NotingProcess : public Process {
   void ended(ProcessContext&, const Term& reason) override { notes_.ended += to_text(reason); }
 
   // Code that tests run in a process, by the message that stands for it.
-  using Job = std::function<void(ProcessContext&)>;
+  using Job = SharedFunction<void(ProcessContext&)>;
   static std::map<Term, Job, Precedes>& jobs() {
     static std::map<Term, Job, Precedes> all;
     return all;

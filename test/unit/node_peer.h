@@ -9,6 +9,7 @@
 #include "control_messages.h"
 #include "otp/dist/connection.h"
 #include "otp/node/node.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
@@ -56,7 +57,7 @@ class NodePeer : public testing::Test, protected ConnectionSink {
     ASSERT_TRUE(peer->send(message));
     exchange();
   }
-  void run(std::function<void(ProcessContext&)> what) {
+  void run(SharedFunction<void(ProcessContext&)> what) {
     node.run(std::move(what), now);
     exchange();
   }

@@ -6,6 +6,7 @@
 #include <random>
 #include <set>
 
+#include "otp/util/shared_function.h"
 #include "storage/embedded/memory_disk.h"
 #include "storage/embedded/replica.h"
 
@@ -36,7 +37,7 @@ struct SlowDisk : MemoryDisk {
     });
     return all;
   }
-  void damage(const Key& key, const std::function<void(Row&)>& change) {
+  void damage(const Key& key, const SharedFunction<void(Row&)>& change) {
     Row found;
     rows_from(key, [&](Row&& row) {
       found = std::move(row);
@@ -172,7 +173,7 @@ class Replicas {
       }
     }
   }
-  bool run_until(const std::function<bool()>& done, Duration patience = seconds(30)) {
+  bool run_until(const SharedFunction<bool()>& done, Duration patience = seconds(30)) {
     for (const Instant until = now + patience; !done() && now < until;) advance(kTurn);
     return done();
   }

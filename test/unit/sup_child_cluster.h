@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 
+#include "otp/util/shared_function.h"
 #include "placement/manager/child_manager.h"
 #include "term_test_kit.h"
 
@@ -31,7 +32,7 @@ class ChildManagerCluster : public testing::Test {
     std::map<std::string, Candidate> candidates;  // by id
     std::set<std::string> paused;                 // ids
     std::vector<std::string> dropped;             // ids of the children whose state was dropped
-    std::map<CallId, std::function<void(const Term&)>> calls;
+    std::map<CallId, SharedFunction<void(const Term&)>> calls;
     std::vector<std::string> reports;
     int fresh_starts = 0;
     bool fail_starts = false, fail_migrate = false, no_pause = false, slow_candidates = false;
@@ -171,10 +172,10 @@ class ChildManagerCluster : public testing::Test {
     return step && std::holds_alternative<Step>(step->step);
   }
   static bool nothing(const Message&) { return false; }
-  std::function<bool(const Message&)> lost = nothing;
+  SharedFunction<bool(const Message&)> lost = nothing;
   std::string drained = "nobody";  // this member owns no children
 
-  void call(Member& m, const Term& request, std::function<void(const Term&)> then) {
+  void call(Member& m, const Term& request, SharedFunction<void(const Term&)> then) {
     m.calls[++last_call] = std::move(then);
     m.sup->call(last_call, request, now);
   }

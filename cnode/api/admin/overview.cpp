@@ -31,7 +31,7 @@ struct Owned {
 class Overview {
  public:
   Overview(const Node& node, const RingView& ring, const Supervisors& supervisors,
-           const OwnerResolver& resolver, std::function<Term(ProcessContext&)> status)
+           const OwnerResolver& resolver, SharedFunction<Term(ProcessContext&)> status)
       : node_(node),
         ring_(ring),
         supervisors_(supervisors),
@@ -130,7 +130,7 @@ class Overview {
   const RingView& ring_;
   const Supervisors& supervisors_;
   const OwnerResolver& resolver_;
-  const std::function<Term(ProcessContext&)> status_;
+  const SharedFunction<Term(ProcessContext&)> status_;
   std::unordered_map<std::string, Owned> owned_;
   std::vector<Term::Pair> others_;
   std::vector<RpcDone> waiting_;  // for the answers of the others
@@ -164,7 +164,7 @@ Term find_children(const Supervisors& supervisors, const std::string& text) {
 }  // namespace
 
 void define_overview(Node& node, const RingView& ring, const Supervisors& supervisors,
-                     const OwnerResolver& resolver, std::function<Term(ProcessContext&)> status) {
+                     const OwnerResolver& resolver, SharedFunction<Term(ProcessContext&)> status) {
   const auto overview =
       std::make_shared<Overview>(node, ring, supervisors, resolver, std::move(status));
   node.define_function("supervisorring", "overview", 0,

@@ -14,9 +14,8 @@
 // the text, and the first kMaxFound of them.
 #pragma once
 
-#include <functional>
-
 #include "otp/node/node.h"
+#include "otp/util/shared_function.h"
 #include "placement/owners/supervisors.h"
 
 namespace supervisorring {
@@ -26,6 +25,6 @@ inline constexpr std::size_t kMaxFound = 50;
 inline constexpr std::size_t kCountedASecond = 10'000;
 
 void define_overview(Node&, const RingView&, const Supervisors&, const OwnerResolver&,
-                     std::function<Term(ProcessContext&)> status);
+                     SharedFunction<Term(ProcessContext&)> status);
 
 }  // namespace supervisorring

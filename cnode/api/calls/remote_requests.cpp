@@ -35,7 +35,7 @@ class AtHost : public RetriedCall {
         own_host_(request.own_host) {}
 
  protected:
-  using Found = std::function<void(ProcessContext&, const Term& pid)>;
+  using Found = SharedFunction<void(ProcessContext&, const Term& pid)>;
 
   virtual void attempt_at_host(ProcessContext&) = 0;
 

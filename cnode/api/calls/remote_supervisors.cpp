@@ -25,7 +25,7 @@ struct BackgroundWork final : Process {
 
 void ask_in_background(ProcessContext& context, const Term& node, const char* function,
                        const Term& argument, Duration timeout,
-                       std::function<void(const CallResult&)> then) {
+                       SharedFunction<void(const CallResult&)> then) {
   const auto answered = [then = std::move(then)](ProcessContext& own, const CallResult& answer) {
     then(answer);
     own.exit(atom("normal"));

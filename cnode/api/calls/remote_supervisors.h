@@ -2,7 +2,6 @@
 // cache: a wrong entry costs a retry, and whoever finds one drops it.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <unordered_map>
 #include <unordered_set>
@@ -11,6 +10,7 @@
 
 #include "api/calls/owner_guesses.h"
 #include "otp/node/process.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
@@ -20,7 +20,7 @@ inline constexpr Duration kHostPatience = std::chrono::seconds(2);
 // Calls supervisorring:`function` from a process of its own, which outlives the caller.
 void ask_in_background(ProcessContext&, const Term& node, const char* function,
                        const Term& argument, Duration timeout,
-                       std::function<void(const CallResult&)> then);
+                       SharedFunction<void(const CallResult&)> then);
 
 // Keeps a client with the cluster that it has used (api/admin/cluster_requests.h).
 // erl/calls/supervisorring_affinity.erl is the same on a BEAM.
@@ -57,7 +57,7 @@ class RemoteSupervisors {
   };
 
   // `candidates` returns the nodes that may run supervisors. Only a client has an `affinity`.
-  explicit RemoteSupervisors(std::function<std::vector<Term>()> candidates,
+  explicit RemoteSupervisors(SharedFunction<std::vector<Term>()> candidates,
                              ClusterAffinity* affinity = nullptr)
       : candidates_(std::move(candidates)), affinity_(affinity) {}
 
@@ -91,7 +91,7 @@ class RemoteSupervisors {
     Instant next_search{};
   };
 
-  const std::function<std::vector<Term>()> candidates_;
+  const SharedFunction<std::vector<Term>()> candidates_;
   ClusterAffinity* const affinity_;
   std::unordered_map<Term, Known> known_;
   OwnerGuesses owners_;

@@ -16,12 +16,12 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
 
 #include "api/data/backup.h"
 #include "cluster/member/peer_topic.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
@@ -42,7 +42,7 @@ class BackupSteps final : public PeerTopic {
     stop_servers,  // The argument is [], [Supervisor] or [Supervisor, Id].
   };
   // Gets a member that has not taken the step, or [].
-  using Done = std::function<void(ProcessContext&, const Term& missing)>;
+  using Done = SharedFunction<void(ProcessContext&, const Term& missing)>;
 
   explicit BackupSteps(const BackupParts& parts) : parts_(parts) {}
   const BackupParts& parts() const { return parts_; }
@@ -68,7 +68,7 @@ class BackupSteps final : public PeerTopic {
     Instant until;
     Done then;
   };
-  using Reply = std::function<void(ProcessContext&, bool is_taken)>;
+  using Reply = SharedFunction<void(ProcessContext&, bool is_taken)>;
 
   static void send_step(ProcessContext&, const Term& node, std::int64_t round, Step,
                         const Term& argument);

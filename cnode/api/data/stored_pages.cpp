@@ -1,6 +1,5 @@
 #include "api/data/stored_pages.h"
 
-#include <functional>
 #include <utility>
 #include <vector>
 
@@ -12,7 +11,7 @@ namespace supervisorring {
 namespace {
 
 using ReadPage =
-    std::function<void(ProcessContext&, const Term& supervisor, const Term& cursor, StoreAnswer)>;
+    SharedFunction<void(ProcessContext&, const Term& supervisor, const Term& cursor, StoreAnswer)>;
 
 // A misspelt name must not look like a supervisor without states. So the cursor of one that is not
 // defined here is {none_yet, Cursor} until a page has shown a state.

@@ -4,11 +4,11 @@
 // Nothing here asks the node: read_get() says what is to be asked, and what the answer is then.
 #pragma once
 
-#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "supervisorring/term.h"
 
 namespace supervisorring {
@@ -33,9 +33,9 @@ struct NodeCall {
 struct Question {
   std::vector<NodeCall> calls;  // one after the other
   // `answers`: one for each call; {error, Reason} for a call that has failed
-  std::function<HttpAnswer(const std::vector<Term>& answers)> answer;
+  SharedFunction<HttpAnswer(const std::vector<Term>& answers)> answer;
   // In place of `answer`, where the next calls depend on the answers.
-  std::function<Question(const std::vector<Term>& answers)> next = {};
+  SharedFunction<Question(const std::vector<Term>& answers)> next = {};
 };
 // `target`: as in the request's first line.
 Question read_get(std::string_view target);

@@ -418,7 +418,7 @@ void Composition::from_database(ProcessContext& context, postgres::Purpose purpo
 }
 
 void Composition::record_fault(ProcessContext& context, const ChildFault& fault,
-                               std::function<void(bool)> then) {
+                               SharedFunction<void(bool)> then) {
   SupervisionState& all = *impl_->supervision.state();
   all.faults.record(context, fault,
                     [&all, then = std::move(then)](ProcessContext&, const StoreResult& result) {

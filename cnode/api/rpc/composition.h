@@ -5,7 +5,6 @@
 // its state by status/0 (status.h).
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <vector>
 
@@ -17,6 +16,7 @@
 #include "cluster/views/disk_marks.h"
 #include "cluster/views/view_record.h"
 #include "otp/node/node.h"
+#include "otp/util/shared_function.h"
 #include "placement/membership/connected_nodes.h"
 #include "placement/owners/child_faults.h"
 #include "storage/embedded/disk.h"
@@ -38,9 +38,9 @@ struct CompositionConfig {
   FoundingGround ground;
   bool learns_policy = false;  // The member has no setting, whatever `ring.partitions` says.
   JoinMode join_mode = JoinMode::listed;
-  std::vector<std::function<void(const RingChange&)>> on_ring_change;
-  std::function<void()> on_removed;  // empty: leaves, forgets and ends
-  std::function<void()> on_started;
+  std::vector<SharedFunction<void(const RingChange&)>> on_ring_change;
+  SharedFunction<void()> on_removed;  // empty: leaves, forgets and ends
+  SharedFunction<void()> on_started;
   // If supervisors end more often, the node leaves with ExitStatus::top_intensity. none: a
   // supervisor that has ended is not started again here.
   std::optional<TopIntensity> top_intensity;
@@ -63,7 +63,7 @@ struct CompositionConfig {
   bool syncs_specs = false, syncs_checkpoints = false;  // They are acknowledged from the disks.
   ReadSystemResources system_resources = [] { return SystemResources{}; };
   // Returns why the HTTP port is not open, or "".
-  std::function<std::string()> http_error = [] { return std::string(); };
+  SharedFunction<std::string()> http_error = [] { return std::string(); };
   // These name the files that were set aside as corrupt, or are "".
   std::string damaged_states, damaged_children;
   std::vector<ChildFault> crashes;  // what the file `crash` holds
@@ -105,7 +105,7 @@ class Composition {
   // The same: the connection to the database reports this.
   void from_database(ProcessContext&, postgres::Purpose, const sql::Event&);
   // The same: a child has faulted, and the program is about to end.
-  void record_fault(ProcessContext&, const ChildFault&, std::function<void(bool is_stored)> then);
+  void record_fault(ProcessContext&, const ChildFault&, SharedFunction<void(bool is_stored)> then);
   // The node has left for good, and a member that stays has all that it had stored.
   bool has_left_its_data() const;
   bool is_told_to_forget() const;  // and has not merely been removed

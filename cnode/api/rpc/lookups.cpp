@@ -156,7 +156,7 @@ Term summed(const std::vector<Term>& proplists) {
 
 void ask_everybody(ProcessContext& context, const std::vector<Term>& up, const Term& sup,
                    const Term& request,
-                   std::function<void(ProcessContext&, std::vector<Term>)> then) {
+                   SharedFunction<void(ProcessContext&, std::vector<Term>)> then) {
   struct Answers {
     std::size_t open;
     std::vector<Term> values;

@@ -10,6 +10,7 @@
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/peers.h"
 #include "otp/node/node.h"
+#include "otp/util/shared_function.h"
 #include "placement/membership/view_driver.h"
 #include "placement/owners/bypassed_owners.h"
 #include "placement/owners/draining.h"
@@ -32,7 +33,7 @@ void define_lookups(Node&, const LookupParts&);
 // Asks the local supervisors of these members at once. `then` gets the lists that came in time.
 void ask_everybody(ProcessContext&, const std::vector<Term>& up, const Term& sup,
                    const Term& request,
-                   std::function<void(ProcessContext&, std::vector<Term>)> then);
+                   SharedFunction<void(ProcessContext&, std::vector<Term>)> then);
 
 // Adds up answers to count_children, and returns a map.
 Term summed(const std::vector<Term>& proplists);

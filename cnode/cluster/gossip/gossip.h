@@ -6,11 +6,11 @@
 // member; in a great ring it is a digest of both sets, because mostly they are the same.
 #pragma once
 
-#include <functional>
 #include <map>
 
 #include "cluster/gossip/evidence.h"
 #include "cluster/gossip/member_state.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
@@ -25,7 +25,7 @@ inline constexpr std::size_t kGossipsInACut = 3;
 class Gossip {
  public:
   // `pid`: of this member's NanoRing. `make_ref`: another reference each time.
-  Gossip(MemberState& me, Evidence& evidence, Term pid, std::function<Term()> make_ref)
+  Gossip(MemberState& me, Evidence& evidence, Term pid, SharedFunction<Term()> make_ref)
       : me_(me), evidence_(evidence), pid_(std::move(pid)), make_ref_(std::move(make_ref)) {}
 
   // Who is told of a change in a great ring.
@@ -58,7 +58,7 @@ class Gossip {
   MemberState& me_;
   Evidence& evidence_;
   const Term pid_;
-  const std::function<Term()> make_ref_;
+  const SharedFunction<Term()> make_ref_;
 
   std::vector<Term> unannounced_;
   Audience audience_ = Audience::few;

@@ -47,15 +47,9 @@ struct MemberState : RingSets {
   bool is_great() const { return recorded_up.size() > kMaxBurst + 1; }
   // Removed from up_set by others while it lives.
   bool is_missed() const { return phase == MemberPhase::member && is_away(self); }
-  std::vector<Term> others_up() const {  // in ascending order
-    std::vector<Term> members = up.ascending();
-    std::erase(members, self);
-    return members;
-  }
-  void emit(membership::Effect effect) { effects.push_back(std::move(effect)); }
-  void log(membership::Level level, std::string text) {
-    emit(membership::Log{level, std::move(text)});
-  }
+  std::vector<Term> others_up() const;
+  void emit(membership::Effect effect);
+  void log(membership::Level level, std::string text);
 };
 
 }  // namespace supervisorring

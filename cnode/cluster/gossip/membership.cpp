@@ -12,7 +12,7 @@ namespace supervisorring {
 using namespace membership;
 using namespace ring_message;
 
-Membership::Membership(MembershipConfig config, Term pid, std::function<Term()> make_ref)
+Membership::Membership(MembershipConfig config, Term pid, SharedFunction<Term()> make_ref)
     : config_(std::move(config)),
       me_(config_.self, config_.seed),
       gossip_(me_, evidence_, std::move(pid), std::move(make_ref)),
@@ -26,7 +26,7 @@ Membership::Membership(MembershipConfig config, Term pid, std::function<Term()> 
   if (config_.resume) evidence_.reserve(config_.resume->nodes.names());
 }
 
-Effects Membership::take_effects() {
+membership::Effects Membership::take_effects() {
   gossip_.drop_large_terms();
   return std::exchange(me_.effects, {});
 }
@@ -802,8 +802,8 @@ void Membership::finish_leave(Time time) {
   else if (was_up) me_.up.remove(me_.self, time.wall);
   if (was_up || forget_ == Forget::yes) gossip_.tell_own_removal(others);
   if (forget_ == Forget::yes) {
-    me_.emit(RemoveFile{kRingFileName});
-    me_.emit(RemoveFile{kRingFactsFileName});
+    me_.emit(membership::RemoveFile{kRingFileName});
+    me_.emit(membership::RemoveFile{kRingFactsFileName});
   }
   me_.emit(Left{});
 }

@@ -7,7 +7,6 @@
 // itself removed from up while it lives puts itself back.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -16,6 +15,7 @@
 #include "cluster/gossip/forgetting.h"
 #include "cluster/gossip/ring_records.h"
 #include "cluster/gossip/verdicts.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
@@ -40,7 +40,7 @@ inline constexpr Duration kBadInputWindow = std::chrono::seconds(10);
 class Membership {
  public:
   // `pid`: of this member's NanoRing. `make_ref`: another reference each time.
-  Membership(MembershipConfig config, Term pid, std::function<Term()> make_ref);
+  Membership(MembershipConfig config, Term pid, SharedFunction<Term()> make_ref);
   Membership(const Membership&) = delete;
 
   // ---- inputs ----

@@ -1,13 +1,13 @@
 // MembershipConfig: what a member is told when it starts.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <vector>
 
 #include "cluster/gossip/partition.h"
 #include "cluster/gossip/ring_file.h"
 #include "cluster/gossip/ring_sets.h"
+#include "otp/util/shared_function.h"
 #include "supervisorring/time.h"
 
 namespace supervisorring {
@@ -38,7 +38,7 @@ struct MembershipConfig {
   PartitionPolicy partitions = PartitionPolicy::keep_all;
   std::uint64_t seed = 1;
   Majority majority = Majority::by_gossip;  // until Membership::majority_is()
-  std::function<Sharing(const Term& node)> sharing = [](const Term&) { return Sharing::yes; };
+  SharedFunction<Sharing(const Term& node)> sharing = [](const Term&) { return Sharing::yes; };
 };
 
 }  // namespace supervisorring

@@ -33,4 +33,6 @@ bool RingView::update(const RingState& state) {
   return true;
 }
 
+void RingView::subscribe(Callback callback) { subscribers_.push_back(std::move(callback)); }
+
 }  // namespace supervisorring

@@ -5,12 +5,12 @@
 // view no longer holds it although the others still count it: children are handed over first.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <utility>
 #include <vector>
 
 #include "cluster/hash_ring/ring_store.h"
+#include "otp/util/shared_function.h"
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
 
@@ -43,7 +43,7 @@ struct RingChange {
 
 class RingView {
  public:
-  using Callback = std::function<void(const RingChange&)>;
+  using Callback = SharedFunction<void(const RingChange&)>;
 
   // `rings`: null, unless several views share them.
   explicit RingView(Term self, std::shared_ptr<RingStore> rings = nullptr);
@@ -70,7 +70,7 @@ class RingView {
   }
 
   // `callback` is called after every change.
-  void subscribe(Callback callback) { subscribers_.push_back(std::move(callback)); }
+  void subscribe(Callback callback);
 
   // For the membership's process. False when nothing changed.
   bool update(const RingState& state);

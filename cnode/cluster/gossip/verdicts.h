@@ -6,10 +6,10 @@
 // to. A member that is out and shows a sign of life is asked too, so partitions heal.
 #pragma once
 
-#include <functional>
 #include <map>
 
 #include "cluster/gossip/gossip.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
@@ -28,7 +28,7 @@ inline constexpr Duration kCutSuspected = std::chrono::seconds(10);
 class Verdicts {
  public:
   // `up_changed`: up_set has changed here, and why.
-  using UpChanged = std::function<void(const std::string& why, Time)>;
+  using UpChanged = SharedFunction<void(const std::string& why, Time)>;
   Verdicts(MemberState& me, Evidence& evidence, Gossip& gossip, UpChanged up_changed)
       : me_(me), evidence_(evidence), gossip_(gossip), up_changed_(std::move(up_changed)) {}
 

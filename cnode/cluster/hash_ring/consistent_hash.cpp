@@ -369,7 +369,7 @@ std::vector<Term> sorted_members(const Ring& ring) {
 // share the positions in which they meet.
 void for_each_changed_arc(
     const Ring& before, const Ring& after,
-    const std::function<void(std::uint64_t first, std::uint64_t last)>& visit) {
+    const SharedFunction<void(std::uint64_t first, std::uint64_t last)>& visit) {
   std::unordered_map<Term, std::size_t> known;
   const auto old_numbers = numbers(before, known), new_numbers = numbers(after, known);
   Points old_points(before), new_points(after);

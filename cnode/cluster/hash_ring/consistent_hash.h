@@ -11,7 +11,6 @@
 
 #include <array>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -21,6 +20,7 @@
 #include <vector>
 
 #include "cluster/hash_ring/aligned_allocator.h"
+#include "otp/util/shared_function.h"
 #include "supervisorring/external_format.h"
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
@@ -163,7 +163,7 @@ std::uint64_t position_of(const Digest& digest);
 // order, by the first and last position of its keys. REQUIRES: neither is empty.
 void for_each_changed_arc(
     const Ring& before, const Ring& after,
-    const std::function<void(std::uint64_t first, std::uint64_t last)>& visit);
+    const SharedFunction<void(std::uint64_t first, std::uint64_t last)>& visit);
 
 // One line of `ringnode place`, "owner<TAB>term". `line` is an Erlang term, or 0x and the hex of
 // its external form, as a VM wrote it. With `supervisor` the key is {Supervisor, Term}.

@@ -81,7 +81,7 @@ void MemberWords::gone(const Term& node) {
   if (const auto it = others_.find(node); it != others_.end()) it->second.said_itself = false;
 }
 
-void MemberWords::forget_if(const std::function<bool(const Term& node)>& stranger) {
+void MemberWords::forget_if(const SharedFunction<bool(const Term& node)>& stranger) {
   std::erase_if(others_, [&](const auto& each) {
     if (!stranger(each.first)) return false;
     others_that_differ_ -= each.second.value != unsaid_;

@@ -15,10 +15,10 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <unordered_map>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
 
@@ -63,7 +63,7 @@ class MemberWords {
   bool heard(const Term& from, const std::vector<MemberWord>& words);
   // The connection to it has closed.
   void gone(const Term& node);
-  void forget_if(const std::function<bool(const Term& node)>& stranger);
+  void forget_if(const SharedFunction<bool(const Term& node)>& stranger);
   // What this member says, in the order of names.
   std::vector<MemberWord> words() const;
 

@@ -62,7 +62,7 @@ class NanoRingProcess : public Process {
 
   void leave(ProcessContext&, Membership::Forget);
   // Gives the core an input, performs its effects and sets the timer.
-  void input(ProcessContext&, const std::function<void(Membership&, Time)>&);
+  void input(ProcessContext&, const SharedFunction<void(Membership&, Time)>&);
 
  private:
   void perform(ProcessContext&, membership::Effect&);
@@ -133,7 +133,7 @@ void NanoRingProcess::leave(ProcessContext& context, Membership::Forget forget) 
 // An effect may call this again, for example when a hook answers at once. The new effects then
 // follow those that are being performed.
 void NanoRingProcess::input(ProcessContext& context,
-                            const std::function<void(Membership&, Time)>& what) {
+                            const SharedFunction<void(Membership&, Time)>& what) {
   ProcessContext* const outer = std::exchange(context_, &context);
   what(*shared_->core, context.time());
   context_ = outer;
@@ -304,7 +304,7 @@ void NanoRing::hint_format(ProcessContext& from, const CallResult& answer) {
   });
 }
 
-void NanoRing::input(ProcessContext& from, std::function<void(Membership&, Time)> what) {
+void NanoRing::input(ProcessContext& from, SharedFunction<void(Membership&, Time)> what) {
   shared_->box.put(from, [shared = shared_, what = std::move(what)](ProcessContext& context) {
     shared->process->input(context, what);
   });

@@ -6,7 +6,6 @@
 // The hooks decide what supervisors run, how children move and what ends the program.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -16,6 +15,7 @@
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/peer_topic.h"
 #include "otp/node/node.h"
+#include "otp/util/shared_function.h"
 #include "supervisorring/exit_status.h"
 
 namespace supervisorring {
@@ -28,28 +28,28 @@ struct NodeEnd {
 // Called in the context of 'Elixir.NanoRing'. Call each `then` once, in that context too. A hook
 // need not be set: its default is named.
 struct NanoRingHooks {
-  using MayJoin = std::function<void(ProcessContext&, Result<bool>)>;
-  using Then = std::function<void(ProcessContext&)>;
+  using MayJoin = SharedFunction<void(ProcessContext&, Result<bool>)>;
+  using Then = SharedFunction<void(ProcessContext&)>;
   // May this node own a share of what `members` run? Error: no, and why. Default: yes.
-  std::function<void(ProcessContext&, std::vector<Term> members, MayJoin then)> may_join;
+  SharedFunction<void(ProcessContext&, std::vector<Term> members, MayJoin then)> may_join;
   // The RingView has changed. Default: nothing.
-  std::function<void(ProcessContext&)> ring_changed;
+  SharedFunction<void(ProcessContext&)> ring_changed;
   // This node leaves: hand its children over, then call `then`. Default: leave at once.
-  std::function<void(ProcessContext&, Then then)> prepare_leave;
+  SharedFunction<void(ProcessContext&, Then then)> prepare_leave;
   // Does any child run here? Default: no.
-  std::function<bool()> children_run = [] { return false; };
+  SharedFunction<bool()> children_run = [] { return false; };
   // The nodes, the up members, the view or the phase changed, if only a timestamp. Default:
   // nothing.
-  std::function<void(ProcessContext&, const Membership&)> sets_changed;
+  SharedFunction<void(ProcessContext&, const Membership&)> sets_changed;
   // Is every up member one of ours, and no other member a known legacy member? Default: no.
-  std::function<bool()> all_ours;
+  SharedFunction<bool()> all_ours;
   // Send {supervisorring_peer, Pid, body} to the peer process of `node`. Default: nothing.
-  std::function<void(ProcessContext&, const Term& node, const Term& body)> tell = [](auto&&...) {};
+  SharedFunction<void(ProcessContext&, const Term& node, const Term& body)> tell = [](auto&&...) {};
   // Another member removed this one. Default: leave with forget.
-  std::function<void(ProcessContext&)> removed;
+  SharedFunction<void(ProcessContext&)> removed;
   // This node has left: what does it halt with? Default, and for nullopt: ExitStatus::removed after
   // a removal, else ok.
-  std::function<std::optional<NodeEnd>()> left;
+  SharedFunction<std::optional<NodeEnd>()> left;
 };
 
 // Outlives the node's processes. On the node's thread only.
@@ -64,7 +64,7 @@ class NanoRing : public PeerTopic {
   // From any process of the node. A second call changes nothing.
   void leave(ProcessContext&, Membership::Forget);
   // From any process too. The function runs in the process 'Elixir.NanoRing'.
-  void input(ProcessContext& from, std::function<void(Membership&, Time)>);
+  void input(ProcessContext& from, SharedFunction<void(Membership&, Time)>);
   // These are inputs of Membership.
   void forget_departed(ProcessContext&, std::vector<Term> names);
   void ask_guard(ProcessContext&);

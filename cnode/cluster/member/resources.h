@@ -3,9 +3,10 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <functional>
 #include <string>
 #include <vector>
+
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
@@ -37,6 +38,6 @@ struct SystemResources {
   std::vector<std::string> superseded = {};  // folders that take space, and that nobody has read
 };
 // It must not block.
-using ReadSystemResources = std::function<SystemResources()>;
+using ReadSystemResources = SharedFunction<SystemResources()>;
 
 }  // namespace supervisorring

@@ -5,11 +5,11 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string_view>
 #include <utility>
 
+#include "otp/util/shared_function.h"
 #include "supervisorring/term.h"
 
 namespace supervisorring {
@@ -78,8 +78,8 @@ class StoreResult {
   Term term_;
 };
 
-using StoreAnswer = std::function<void(ProcessContext&, const StoreResult&)>;
-using TermAnswer = std::function<void(ProcessContext&, const Term&)>;
+using StoreAnswer = SharedFunction<void(ProcessContext&, const StoreResult&)>;
+using TermAnswer = SharedFunction<void(ProcessContext&, const Term&)>;
 
 // Returns a function that passes the result to `then` as a term.
 StoreAnswer answer_as_term(TermAnswer then);

@@ -62,7 +62,7 @@ Result<bool> read_ring_file(BytesView content, Kept& kept) {
 
 }  // namespace serverring
 
-RingMember::RingMember(Term self, Term pid, Kept kept, std::function<std::uint64_t()> random)
+RingMember::RingMember(Term self, Term pid, Kept kept, SharedFunction<std::uint64_t()> random)
     : self_(std::move(self)),
       pid_(std::move(pid)),
       random_(std::move(random)),
@@ -216,9 +216,9 @@ void RingMember::meet_members() {
 
 // ---- outputs -----------------------------------------------------------------------------------
 
-std::vector<Effect> RingMember::take_effects() {
+std::vector<serverring::Effect> RingMember::take_effects() {
   if (unsent_ && !resting_) pass_on();
-  std::vector<Effect> effects;
+  std::vector<serverring::Effect> effects;
   const bool is_member = holds(kept_.nodes, self_);
   if (is_member && !(kept_.nodes == file_)) {  // before anybody hears of it
     file_ = kept_.nodes;

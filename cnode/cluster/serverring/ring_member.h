@@ -13,11 +13,11 @@
 #pragma once
 
 #include <chrono>
-#include <functional>
 #include <map>
 #include <variant>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "supervisorring/crdt.h"
 #include "supervisorring/result.h"
 
@@ -68,7 +68,7 @@ using Effect = std::variant<Send, Ask, Keep, Rest, Merge, PayloadChanged, UpChan
 class RingMember {
  public:
   // `pid`: of the ring's process here. `random`: any 64 bits.
-  RingMember(Term self, Term pid, serverring::Kept kept, std::function<std::uint64_t()> random);
+  RingMember(Term self, Term pid, serverring::Kept kept, SharedFunction<std::uint64_t()> random);
 
   // ---- inputs ----
   void reached(const Term& node);
@@ -152,7 +152,7 @@ class RingMember {
   void answer_outsider(const Term& node);
 
   const Term self_, pid_;
-  const std::function<std::uint64_t()> random_;
+  const SharedFunction<std::uint64_t()> random_;
   serverring::Kept kept_;
   std::map<Term, Peer, ByName> peers_;  // all other members
   std::size_t payload_bytes_ = 0;       // at most

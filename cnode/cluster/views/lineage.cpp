@@ -74,4 +74,8 @@ Result<Lineage> read_lineage_file(const Bytes& content) {
   });
 }
 
+bool Lineage::overrules(ClusterId other) const {
+  return ancestors.contains(other) && ancestors.at(other) != Ancestor{};
+}
+
 }  // namespace supervisorring

@@ -50,9 +50,7 @@ struct Lineage {
 
   bool exists() const { return cluster != ClusterId::none; }
   bool has_parent() const { return parent != ClusterId::none; }
-  bool overrules(ClusterId other) const {
-    return ancestors.contains(other) && ancestors.at(other) != Ancestor{};
-  }
+  bool overrules(ClusterId other) const;
   // Tells whether the cluster `other`, whose own lineage is `theirs`, has to give way to this one.
   bool supersedes(ClusterId other, const Lineage& theirs, const SignsOfLife&) const;
   bool operator==(const Lineage&) const = default;

@@ -6,7 +6,6 @@
 // When it fails, the Sink is told once. A last take_output() may then hold a status for the peer.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <string>
 
@@ -15,6 +14,7 @@
 #include "otp/dist/handshake.h"
 #include "otp/dist/message_reader.h"
 #include "otp/dist/outbox.h"
+#include "otp/util/shared_function.h"
 #include "supervisorring/time.h"
 
 namespace supervisorring {
@@ -44,7 +44,7 @@ struct ConnectionConfig {
   HandshakeRole role = HandshakeRole::acceptor;
   LocalIdentity self;
   std::string peer;  // initiator: the node that is called
-  std::function<std::uint64_t()> random;
+  SharedFunction<std::uint64_t()> random;
   std::size_t handshake_header = 2;                      // bytes; see Handshake
   Duration handshake_timeout = std::chrono::seconds(7);  // for the whole handshake: net_setuptime
   Duration tick_time = std::chrono::seconds(60);         // net_ticktime

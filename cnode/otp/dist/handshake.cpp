@@ -55,7 +55,7 @@ NameDecision decide_name(BytesView self, BytesView peer, bool connecting, bool c
 }
 
 Handshake::Handshake(HandshakeRole role, LocalIdentity self, std::string expected_peer,
-                     std::function<std::uint64_t()> random, std::size_t header)
+                     SharedFunction<std::uint64_t()> random, std::size_t header)
     : role_(role),
       self_(std::move(self)),
       random_(std::move(random)),

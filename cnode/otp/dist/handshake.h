@@ -9,11 +9,11 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <string>
 
 #include "otp/dist/flags.h"
 #include "otp/dist/limits.h"
+#include "otp/util/shared_function.h"
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
 
@@ -29,7 +29,7 @@ struct LocalIdentity {
   DistFlags flags = kOurFlags;
   // Whether this node itself has posed that challenge, to somebody who has not answered yet. An
   // initiator refuses it: whoever sends it back wants the answer for that other connection.
-  std::function<bool(std::uint32_t)> has_posed = {};
+  SharedFunction<bool(std::uint32_t)> has_posed = {};
 };
 
 struct Peer {
@@ -78,7 +78,7 @@ class Handshake {
   // `expected_peer`: the node that an initiator calls; "" for an acceptor. `random`: 64 bits a
   // call. `header`: bytes of a packet's length, 2 over TCP and 4 over TLS.
   Handshake(HandshakeRole role, LocalIdentity self, std::string expected_peer,
-            std::function<std::uint64_t()> random, std::size_t header = 2);
+            SharedFunction<std::uint64_t()> random, std::size_t header = 2);
 
   // Initiator: appends the first packet. Acceptor: nothing.
   void start(Bytes& out);
@@ -119,7 +119,7 @@ class Handshake {
 
   HandshakeRole role_;
   LocalIdentity self_;
-  std::function<std::uint64_t()> random_;
+  SharedFunction<std::uint64_t()> random_;
   const std::size_t header_;
   HandshakeState state_ = HandshakeState::reading;
   Waiting waiting_;

@@ -9,18 +9,18 @@
 
 #include <cstdint>
 #include <deque>
-#include <functional>
 #include <unordered_map>
 #include <vector>
 
 #include "otp/dist/control.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
 class Outbox {
  public:
   // Names the lane of a sender. Senders whose messages must stay in order share one.
-  using LaneOf = std::function<Term(const Term& sender)>;
+  using LaneOf = SharedFunction<Term(const Term& sender)>;
 
   explicit Outbox(LaneOf lane_of) : lane_of_(std::move(lane_of)) {}
 

@@ -101,7 +101,7 @@ void Kernel::go_live() {
   for (const auto& what : waiting) run(what);
 }
 
-void Kernel::run(std::function<void(ProcessContext&)> what) {
+void Kernel::run(SharedFunction<void(ProcessContext&)> what) {
   if (halted_) return;
   if (!live_) return at_start_.push_back(std::move(what));
   enter(*own_, what);

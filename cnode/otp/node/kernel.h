@@ -3,7 +3,6 @@
 // Every part holds a reference to the Kernel and reaches the others through it.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -27,6 +26,7 @@
 #include "otp/node/signals.h"
 #include "otp/node/system_message.h"
 #include "otp/node/timers.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
@@ -98,10 +98,10 @@ class Kernel {
   bool live() const { return live_; }
   void start(Time now);
   void go_live();  // once the creation is known: spawns the services and the program's processes
-  void add_at_start(std::function<void(ProcessContext&)> what) {
+  void add_at_start(SharedFunction<void(ProcessContext&)> what) {
     at_start_.push_back(std::move(what));
   }
-  void run(std::function<void(ProcessContext&)> what);
+  void run(SharedFunction<void(ProcessContext&)> what);
   void step();  // performs queued signals, up to the limit of one step
   void fire_timers();
   Effects take_effects();
@@ -119,7 +119,7 @@ class Kernel {
   bool halted_ = false;
   bool reading_limited_ = false;
   std::optional<HaltNode> halt_;
-  std::vector<std::function<void(ProcessContext&)>> at_start_;
+  std::vector<SharedFunction<void(ProcessContext&)>> at_start_;
   ProcessEntry* own_ = nullptr;  // what at_start_ and run() run in
 };
 

@@ -25,7 +25,7 @@ void Node::define_function(std::string module, std::string function, std::size_t
   impl_->functions.define(atom(module), atom(function), arity, {std::move(body), callers});
 }
 
-void Node::at_start(std::function<void(ProcessContext&)> what) {
+void Node::at_start(SharedFunction<void(ProcessContext&)> what) {
   impl_->add_at_start(std::move(what));
 }
 
@@ -112,7 +112,7 @@ void Node::port_received(BytesView bytes, Time now) {
   impl_->step();
 }
 
-void Node::on_port_input(std::function<void(ProcessContext&, const Term&)> handler) {
+void Node::on_port_input(SharedFunction<void(ProcessContext&, const Term&)> handler) {
   impl_->port->on_input(std::move(handler));
 }
 const RpcFunction* Node::function(const Term& module, const Term& name, std::size_t arity) const {
@@ -127,7 +127,7 @@ void Node::tell_worker_process(const Term& port, const Term& input) {
 void Node::tell_port_program(const Term& input) { impl_->port->tell_port_program(input); }
 void Node::stand_in(const Term& name, const Term& pid) { impl_->processes.stand_in(name, pid); }
 
-void Node::run(std::function<void(ProcessContext&)> what, Time now) {
+void Node::run(SharedFunction<void(ProcessContext&)> what, Time now) {
   if (impl_->begin(now)) {
     impl_->run(std::move(what));
     impl_->step();

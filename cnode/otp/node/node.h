@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -19,6 +18,7 @@
 #include "otp/node/node_list.h"
 #include "otp/node/process.h"
 #include "otp/node/recent_log.h"
+#include "otp/util/shared_function.h"
 #include "supervisorring/result.h"
 #include "supervisorring/time.h"
 
@@ -45,7 +45,7 @@ struct NodeConfig {
   std::uint64_t seed = 1;                                // of every random choice but these:
   // Challenges, which nobody may foresee: whoever could would ask another node for the answer
   // first. Empty: as the others, for tests.
-  std::function<std::uint64_t()> secret_random = {};
+  SharedFunction<std::uint64_t()> secret_random = {};
   // Set: it lives beside a BEAM that is connected to these nodes, and uses no cookie, port or epmd.
   std::optional<std::vector<Term>> beam_connected;
   LogLevel port_log_level = LogLevel::info;  // beside a BEAM: lines below it are not sent
@@ -59,8 +59,9 @@ struct RpcError {
   Term kind;
   Term reason;
 };  // kind: error | exit | throw
-using RpcDone = std::function<void(std::variant<Term, RpcError>)>;
-using RpcFunction = std::function<void(ProcessContext&, std::vector<Term> arguments, RpcDone done)>;
+using RpcDone = SharedFunction<void(std::variant<Term, RpcError>)>;
+using RpcFunction =
+    SharedFunction<void(ProcessContext&, std::vector<Term> arguments, RpcDone done)>;
 // Who may call it. Everybody else is answered {error, Why}, with a text.
 enum class Callers : bool { all, operators };
 
@@ -82,7 +83,7 @@ class Node {
   void define_function(std::string module, std::string function, std::size_t arity, RpcFunction,
                        Callers = Callers::all);
   // What spawns the program's processes; run in the order of addition.
-  void at_start(std::function<void(ProcessContext&)>);
+  void at_start(SharedFunction<void(ProcessContext&)>);
 
   // ---- inputs -----------------------------------------------------------------------------------
   void start(Time);
@@ -100,7 +101,7 @@ class Node {
   void timeout(Time);                   // next_timeout() has come
   void port_received(BytesView, Time);  // from the BEAM beside this program, in any pieces
   // Runs `what` in a process of the node's own: for the program around it.
-  void run(std::function<void(ProcessContext&)> what, Time);
+  void run(SharedFunction<void(ProcessContext&)> what, Time);
 
   void log(LogLevel, const std::string&);
   const RpcFunction* function(const Term& module, const Term& name,
@@ -108,7 +109,7 @@ class Node {
 
   // ---- beside a BEAM (port_link.h) -------------------------------------------------------------
   // Before start(): who gets the BEAM's inputs that are not for the node itself.
-  void on_port_input(std::function<void(ProcessContext&, const Term& input)>);
+  void on_port_input(SharedFunction<void(ProcessContext&, const Term& input)>);
   void order(const Term&);
   // These give an input to another program of the same BEAM. `port` owns that program's port.
   void tell_worker_process(const Term& port, const Term& input);

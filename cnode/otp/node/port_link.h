@@ -11,7 +11,6 @@
 #pragma once
 
 #include <deque>
-#include <functional>
 #include <optional>
 #include <unordered_map>
 #include <unordered_set>
@@ -22,6 +21,7 @@
 #include "otp/node/connections.h"
 #include "otp/node/log_limit.h"
 #include "otp/node/process_table.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
@@ -60,7 +60,7 @@ class PortLink {
   std::vector<Term> connected() const;  // in the order of terms
 
   // ---- inputs -------------------------------------------------------------------------------
-  void on_input(std::function<void(ProcessContext&, const Term&)> handler) {
+  void on_input(SharedFunction<void(ProcessContext&, const Term&)> handler) {
     handler_ = std::move(handler);
   }
   void handle_bytes(BytesView bytes);
@@ -89,7 +89,7 @@ class PortLink {
   void refuse(const std::string& line);
 
   Kernel& kernel_;
-  std::function<void(ProcessContext&, const Term&)> handler_;
+  SharedFunction<void(ProcessContext&, const Term&)> handler_;
   FrameReader frames_;
   Bytes relayed_;              // the pieces of a large input so far
   Bytes output_;               // the frames of this step

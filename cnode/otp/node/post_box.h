@@ -5,17 +5,17 @@
 #pragma once
 
 #include <deque>
-#include <functional>
 #include <type_traits>
 #include <utility>
 
 #include "otp/node/process.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
 class PostBox {
  public:
-  using Work = std::function<void(ProcessContext&)>;
+  using Work = SharedFunction<void(ProcessContext&)>;
 
   // ---- the owner ------------------------------------------------------------------------------
   void open(const Term& pid) { pid_ = pid, work_.clear(), is_signalled_ = false; }

@@ -7,12 +7,12 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "otp/node/effect.h"
+#include "otp/util/shared_function.h"
 #include "supervisorring/term.h"
 #include "supervisorring/time.h"
 
@@ -73,8 +73,8 @@ struct CallResult {
   bool ok;
   Term value;  // the reply; not ok: noproc, noconnection, timeout, or the exit reason
 };
-using CallContinuation = std::function<void(ProcessContext&, CallResult)>;
-using ProcessWork = std::function<void(ProcessContext&)>;
+using CallContinuation = SharedFunction<void(ProcessContext&, CallResult)>;
+using ProcessWork = SharedFunction<void(ProcessContext&)>;
 
 // The node as one of its processes sees it. Valid during the callback to which it is given.
 class ProcessContext {

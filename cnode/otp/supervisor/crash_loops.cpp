@@ -115,4 +115,10 @@ std::vector<FailingChild> CrashLoops::all() const {
   return failing;
 }
 
+void CrashLoops::set_intensity(std::int64_t intensity, std::int64_t period_s) {
+  intensity_ = intensity;
+  period_s_ = period_s;
+  for (auto& [place, loop] : loops_) loop.intensity = RestartIntensity(intensity, period_s);
+}
+
 }  // namespace supervisorring

@@ -44,11 +44,7 @@ class CrashLoops {
   CrashLoops(std::int64_t intensity, std::int64_t period_s)
       : intensity_(intensity), period_s_(period_s) {}
 
-  void set_intensity(std::int64_t intensity, std::int64_t period_s) {
-    intensity_ = intensity;
-    period_s_ = period_s;
-    for (auto& [place, loop] : loops_) loop.intensity = RestartIntensity(intensity, period_s);
-  }
+  void set_intensity(std::int64_t intensity, std::int64_t period_s);
 
   // Counts the failure. Returns the delay, or nullopt if the child is to be restarted at once.
   std::optional<Duration> failed(Place, const Term& id, const Term& reason, Failed, Instant now);

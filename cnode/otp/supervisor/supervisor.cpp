@@ -21,6 +21,12 @@ Term error(std::string_view reason) { return tuple(atom("error"), atom(reason));
 
 // ---- starting -------------------------------------------------------------------------------
 
+Supervisor::Supervisor(Term name, SupervisorFlags flags)
+    : name_(std::move(name)),
+      flags_(flags),
+      intensity_(flags.intensity, flags.period),
+      loops_(flags.intensity, flags.period) {}
+
 void Supervisor::attempt(Seq seq, Child& child, StartKind kind) {
   child.state = kind == StartKind::restart ? ChildState::restarting : ChildState::starting;
   Busy& busy = make_busy(child);
@@ -476,7 +482,7 @@ std::optional<Term> Supervisor::id_of(const Term& pid) const {
   return item->second.spec->id;
 }
 
-void Supervisor::for_each(const std::function<void(const View&)>& visit) const {
+void Supervisor::for_each(const SharedFunction<void(const View&)>& visit) const {
   for (auto it = children_.rbegin(); it != children_.rend(); ++it) visit(view_of(*it));
 }
 
@@ -836,6 +842,23 @@ void Supervisor::attempt_due(Instant now) {
 std::optional<FailingChild> Supervisor::failing(const Term& id) const {
   const Children::Item* const item = find_item(id);
   return item ? loops_.find(item->first) : std::nullopt;
+}
+
+void Supervisor::reply(CallId call, Term value) {
+  effects_.push_back(SupReply{call, std::move(value)});
+}
+
+std::vector<SupEffect> Supervisor::take_effects() { return std::exchange(effects_, {}); }
+
+void Supervisor::set_flags(const SupervisorFlags& flags) {
+  flags_ = flags;
+  intensity_ = RestartIntensity(flags.intensity, flags.period);
+  loops_.set_intensity(flags.intensity, flags.period);
+}
+
+void Supervisor::changed(const Term& id) {
+  recent_.add(id);
+  if (tracks_) changes_.ids.push_back(id);
 }
 
 }  // namespace supervisorring

@@ -7,7 +7,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -22,6 +21,7 @@
 #include "otp/supervisor/recent_changes.h"
 #include "otp/util/hash_index.h"
 #include "otp/util/seq_table.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
@@ -98,20 +98,12 @@ class Supervisor {
     Instant history_since = {};
   };
 
-  Supervisor(Term name, SupervisorFlags flags)
-      : name_(std::move(name)),
-        flags_(flags),
-        intensity_(flags.intensity, flags.period),
-        loops_(flags.intensity, flags.period) {}
+  Supervisor(Term name, SupervisorFlags flags);
 
   // The children go on, and their restarts are counted anew.
-  void set_flags(const SupervisorFlags& flags) {
-    flags_ = flags;
-    intensity_ = RestartIntensity(flags.intensity, flags.period);
-    loops_.set_intensity(flags.intensity, flags.period);
-  }
+  void set_flags(const SupervisorFlags& flags);
   // Names the children that back off although the flags say to escalate.
-  void set_backs_off(std::function<bool(const Term& id, Instant now)> backs_off) {
+  void set_backs_off(SharedFunction<bool(const Term& id, Instant now)> backs_off) {
     backs_off_ = std::move(backs_off);
   }
   // No child comes back from its backoff while this many are starting.
@@ -206,7 +198,7 @@ class Supervisor {
   const RecentChanges& recent_changes() const { return recent_; }
 
   // ---- outputs ----------------------------------------------------------------------------------
-  std::vector<SupEffect> take_effects() { return std::exchange(effects_, {}); }
+  std::vector<SupEffect> take_effects();
   std::optional<Instant> next_timeout() const;
 
   // ---- looking ----------------------------------------------------------------------------------
@@ -226,16 +218,13 @@ class Supervisor {
   std::size_t active() const { return by_pid_.size(); }
   std::size_t starting() const { return by_token_.size(); }  // or restarting
   // Newest first, as which_children lists them.
-  void for_each(const std::function<void(const View&)>&) const;
+  void for_each(const SharedFunction<void(const View&)>&) const;
   Term which_children() const;
   Term count_children() const;  // OTP's proplist
 
  private:
   enum class StartKind : std::uint8_t { first, restart, on_call };
-  void changed(const Term& id) {
-    recent_.add(id);
-    if (tracks_) changes_.ids.push_back(id);
-  }
+  void changed(const Term& id);
   // spec: none but for start_child
   struct Waiting {
     CallId call;
@@ -333,13 +322,13 @@ class Supervisor {
   void continue_stop(Instant now);
   void report_error(std::string_view what, const Child&, const Term& reason);
   void report_shutdown(const Child&, const Term& reason);
-  void reply(CallId call, Term value) { effects_.push_back(SupReply{call, std::move(value)}); }
+  void reply(CallId call, Term value);
 
   const Term name_;
   SupervisorFlags flags_;
   RestartIntensity intensity_;
   CrashLoops loops_;
-  std::function<bool(const Term& id, Instant now)> backs_off_;
+  SharedFunction<bool(const Term& id, Instant now)> backs_off_;
   std::size_t max_starts_ = SIZE_MAX;
   Children children_;  // in the order of their start
   HashIndex by_id_;    // invariant: one entry for each of children_

@@ -33,7 +33,8 @@ class Slab {
     const bool reuse = free_ != kNone;
     const std::uint32_t number = reuse ? free_ : used_;
     if (!reuse && chunk_of(number) == chunks_.size())
-      chunks_.push_back(std::make_unique_for_overwrite<Place[]>(length_of(chunks_.size())));
+      chunks_.push_back(
+          std::make_unique_for_overwrite<std::byte[]>(length_of(chunks_.size()) * sizeof(Place)));
     Place& place = at(number);
     if (reuse) free_ = place.next_free;
     else ++used_;
@@ -62,11 +63,10 @@ class Slab {
   static constexpr std::uint32_t kNone = 0xFFFF'FFFF;
   static constexpr unsigned kFirstBits = 3;
   union Place {
-    Place() {}
-    ~Place() {}
     std::uint32_t next_free;
     alignas(T) std::byte bytes[sizeof(T)];
   };
+  static_assert(alignof(Place) <= __STDCPP_DEFAULT_NEW_ALIGNMENT__);
 
   // Chunks of 8, 8, 16, 32, ... places.
   static std::size_t chunk_of(std::uint32_t number) {
@@ -80,10 +80,11 @@ class Slab {
   static std::size_t start_of(std::size_t chunk) { return chunk == 0 ? 0 : length_of(chunk); }
   Place& at(std::uint32_t number) const {
     const std::size_t chunk = chunk_of(number);
-    return chunks_[chunk][number - start_of(chunk)];
+    return reinterpret_cast<Place*>(chunks_[chunk].get())[number - start_of(chunk)];
   }
 
-  std::vector<std::unique_ptr<Place[]>> chunks_;
+  // These are bytes, so that all slabs share one instantiation of the vector.
+  std::vector<std::unique_ptr<std::byte[]>> chunks_;
   std::uint32_t used_ = 0;      // numbers given for the first time
   std::uint32_t free_ = kNone;  // the number that is given next; the others follow in next_free
   std::size_t size_ = 0;

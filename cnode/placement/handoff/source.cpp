@@ -681,4 +681,6 @@ std::string Source::doing(const Term& id) const {
          to_text(found->second.plan.target);
 }
 
+std::vector<Outcome> Source::take_outcomes() { return std::exchange(outcomes_, {}); }
+
 }  // namespace supervisorring::handoff

@@ -148,7 +148,7 @@ class Source {
   void timeout(Instant now);
 
   // ---- outputs -------------------------------------------------------------------------------
-  std::vector<Outcome> take_outcomes() { return std::exchange(outcomes_, {}); }
+  std::vector<Outcome> take_outcomes();
 
   std::size_t size() const { return handoffs_.size(); }
   // Leaves out the servers that await their replies, which must not hold up other handoffs.

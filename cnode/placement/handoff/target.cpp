@@ -184,4 +184,8 @@ void Target::send(const Term& node, const Term& id, Number number, Step step) {
   effects_.emplace_back(Send{node, {id, number, std::move(step)}});
 }
 
+std::deque<Target::Offered> Target::take_offers() { return std::exchange(offers_, {}); }
+
+std::vector<Target::Arrival> Target::take_arrivals() { return std::exchange(arrivals_, {}); }
+
 }  // namespace supervisorring::handoff

@@ -60,7 +60,7 @@ class Target {
   void commit(const Term& node, const Message&, const Term& objection, const Term& pid);
   void done(const Ticket&, const Done&);
 
-  std::deque<Offered> take_offers() { return std::exchange(offers_, {}); }
+  std::deque<Offered> take_offers();
   void refuse(const Offered&, Term why);
   // REQUIRES of both: the child has no handoff here.
   void accept(const Offered&);
@@ -73,7 +73,7 @@ class Target {
   void abandon_all(const Term& why);
 
   // ---- outputs -------------------------------------------------------------------------------
-  std::vector<Arrival> take_arrivals() { return std::exchange(arrivals_, {}); }
+  std::vector<Arrival> take_arrivals();
 
   std::size_t size() const { return handoffs_.size(); }
   auto ids() const { return std::views::keys(handoffs_); }

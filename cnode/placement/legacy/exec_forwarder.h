@@ -7,17 +7,17 @@
 #pragma once
 
 #include <deque>
-#include <functional>
 #include <unordered_map>
 #include <utility>
 
 #include "otp/node/process.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
 class ExecForwarder {
  public:
-  using Dispatch = std::function<void(ProcessContext&, const Term& request)>;
+  using Dispatch = SharedFunction<void(ProcessContext&, const Term& request)>;
   // What names the receiver: this member's own ring, or the directory of a view.
   enum class Basis : bool { ring, directory };
 

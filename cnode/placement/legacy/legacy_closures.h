@@ -8,13 +8,13 @@
 
 #include <cstdint>
 #include <deque>
-#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "otp/node/process.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
@@ -39,7 +39,7 @@ std::optional<LegacyClosure> read_legacy_closure(const Term& fun);
 
 class LegacyClosures {
  public:
-  using Dispatch = std::function<void(ProcessContext&, const Term& request)>;
+  using Dispatch = SharedFunction<void(ProcessContext&, const Term& request)>;
 
   // `again` gets the requests that have waited, since the holder may have changed.
   LegacyClosures(Term sup, Dispatch again, bool on_beam = false)

@@ -36,19 +36,8 @@ class ActivationTrials {
   }
 
   // Call these for every move of a server on demand.
-  void begin(const Term& id, const Subject& subject, Instant now) {
-    trials_.try_emplace(key_of(subject), Trial{now + kTrialPatience});
-    moving_.insert_or_assign(id, key_of(subject));
-  }
-  void conclude(const handoff::Outcome& outcome) {
-    const auto moved = moving_.extract(outcome.id);
-    if (moved.empty()) return;
-    Trial& trial = trials_.at(moved.mapped());
-    trial.awaited_until = {};
-    if (outcome.transient || outcome.purpose != handoff::Purpose::move) return;
-    if (outcome.failure) trial.verdict = Verdict::failed;
-    else if (trial.verdict == Verdict::open) trial.verdict = Verdict::passed;
-  }
+  void begin(const Term& id, const Subject& subject, Instant now);
+  void conclude(const handoff::Outcome& outcome);
 
  private:
   enum class Verdict : std::uint8_t { open, passed, failed };

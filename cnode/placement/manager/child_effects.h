@@ -68,12 +68,10 @@ class ChildEffects {
   explicit ChildEffects(Term supervisor) : supervisor_(std::move(supervisor)) {}
 
   const Term& supervisor() const { return supervisor_; }
-  void add(MgrEffect effect) { list_.push_back(std::move(effect)); }
+  void add(MgrEffect effect);
   // A line in the log: "child <id> of <supervisor>", then `what`.
-  void report(SupReport::Level level, const Term& id, const std::string& what) {
-    add(MgrReport{level, "child " + to_text(id, 200) + " of " + to_text(supervisor_, 100) + what});
-  }
-  std::vector<MgrEffect> take() { return std::exchange(list_, {}); }
+  void report(SupReport::Level level, const Term& id, const std::string& what);
+  std::vector<MgrEffect> take();
 
  private:
   const Term supervisor_;

@@ -5,10 +5,10 @@
 // No input has effects before the manager's next call of pump().
 #pragma once
 
-#include <functional>
 #include <string>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "placement/manager/declarations.h"
 #include "placement/manager/endings.h"
 #include "placement/manager/handoff_schedule.h"
@@ -45,13 +45,15 @@ class ChildHandoffs {
   explicit ChildHandoffs(const Parts& parts) : parts_(parts) {}
 
   // Tells which children are C++ objects here. By default all are.
-  using IsNative = std::function<bool(const ChildSpec&, const Term& pid)>;
+  using IsNative = SharedFunction<bool(const ChildSpec&, const Term& pid)>;
   void set_native(IsNative native) { native_ = std::move(native); }
   // Tells which C++ instances took long to set up.
-  void set_heavy(std::function<bool(const Term& pid)> is_heavy) { is_heavy_ = std::move(is_heavy); }
+  void set_heavy(SharedFunction<bool(const Term& pid)> is_heavy) {
+    is_heavy_ = std::move(is_heavy);
+  }
 
   // Tells which members can take a child in place of its owner. By default none can.
-  void set_fallback(std::function<bool(const Term& node)> can) { can_fall_back_ = std::move(can); }
+  void set_fallback(SharedFunction<bool(const Term& node)> can) { can_fall_back_ = std::move(can); }
 
   // ---- inputs -----------------------------------------------------------------------------------
   void deliver(const Term& node, const handoff::Message&, Instant now);
@@ -125,8 +127,8 @@ class ChildHandoffs {
   handoff::Target& in_ = parts_.open.in;
   HandoffSchedule schedule_{parts_.members, out_, parts_.starts.limit()};
   IsNative native_;
-  std::function<bool(const Term& pid)> is_heavy_;
-  std::function<bool(const Term& node)> can_fall_back_;
+  SharedFunction<bool(const Term& pid)> is_heavy_;
+  SharedFunction<bool(const Term& node)> can_fall_back_;
   // For each child that is offered to this member as a fallback, the view of that offer.
   std::unordered_map<Term, ViewNumber> fallback_views_;
   bool has_passed_on_ = false;  // A fallback holds a child, and its owner does not know that.

@@ -16,6 +16,11 @@ constexpr Duration kSweep = std::chrono::milliseconds(50);
 
 // ---- inputs: what there is --------------------------------------------------------------------
 
+ChildManager::ChildManager(Term supervisor, Term self, std::uint64_t first_move)
+    : effects_(std::move(supervisor)),
+      members_(std::move(self)),
+      open_(members_.self(), handoff::Number{static_cast<std::int64_t>(first_move)}) {}
+
 void ChildManager::attach(const Supervisor* local, Instant now) {
   children_.attach(local);
   names_.look_at_all();
@@ -653,5 +658,7 @@ PlacementReport ChildManager::report() const {
   return PlacementReport({members_, children_, starts_, retries_, holders_, handoffs_.schedule(),
                           open_.out, open_.in, status_.is_settled, status_.is_leaving});
 }
+
+std::vector<MgrEffect> ChildManager::take_effects() { return effects_.take(); }
 
 }  // namespace supervisorring

@@ -26,10 +26,7 @@ inline constexpr Duration kListPatience = std::chrono::seconds(5);
 class ChildManager {
  public:
   // `first_move`: the number of the first move; another one at every start of the program.
-  ChildManager(Term supervisor, Term self, std::uint64_t first_move)
-      : effects_(std::move(supervisor)),
-        members_(std::move(self)),
-        open_(members_.self(), handoff::Number{static_cast<std::int64_t>(first_move)}) {}
+  ChildManager(Term supervisor, Term self, std::uint64_t first_move);
 
   // ---- parts ------------------------------------------------------------------------------------
   const LocalStatus& status() const { return status_; }
@@ -138,7 +135,7 @@ class ChildManager {
   void timeout(Instant now);
 
   // ---- outputs ----------------------------------------------------------------------------------
-  std::vector<MgrEffect> take_effects() { return effects_.take(); }
+  std::vector<MgrEffect> take_effects();
   std::optional<Instant> next_timeout() const;
 
   // ---- looking ----------------------------------------------------------------------------------

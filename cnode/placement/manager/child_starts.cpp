@@ -213,4 +213,6 @@ BrokenInvariant ChildStarts::check_invariants() const {
   return parts_.children.check_invariants();
 }
 
+void ChildStarts::begin(const Term& id, Instant now) { starting_.try_emplace(id, Start{now}); }
+
 }  // namespace supervisorring

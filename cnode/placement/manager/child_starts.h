@@ -68,7 +68,7 @@ class ChildStarts {
   std::size_t awaited_count() const { return awaited_.size(); }
 
   // ---- starting ---------------------------------------------------------------------------------
-  void begin(const Term& id, Instant now) { starting_.try_emplace(id, Start{now}); }
+  void begin(const Term& id, Instant now);
   // The store has refused the child's instance, which is then not to blame if its start fails.
   void store_refused(const Term& id);
   // `result` is that of supervisor:start_child/2 or restart_child/2.

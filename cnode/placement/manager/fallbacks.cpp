@@ -62,4 +62,10 @@ Fallbacks::Crashes Fallbacks::crashes() const {
   return crashes;
 }
 
+NodeSet Fallbacks::owners() const { return std::views::keys(counts_) | std::ranges::to<NodeSet>(); }
+
+std::vector<Term> Fallbacks::ids() const {
+  return std::views::keys(kept_) | std::ranges::to<std::vector>();
+}
+
 }  // namespace supervisorring

@@ -13,7 +13,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <ranges>
 #include <string>
@@ -23,6 +22,7 @@
 #include "cluster/views/view.h"
 #include "otp/supervisor/child_spec.h"
 #include "otp/util/ordered_table.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
@@ -30,7 +30,7 @@ class Fallbacks {
  public:
   // ---- as the owner -----------------------------------------------------------------------------
   // By default this member can run every child.
-  void set_has_class(std::function<bool(const ChildSpec&)> has) { has_class_ = std::move(has); }
+  void set_has_class(SharedFunction<bool(const ChildSpec&)> has) { has_class_ = std::move(has); }
   bool may_decline() const { return has_class_ != nullptr; }
   // Returns `no_class`, a text about the child's crashes, or [] if this member runs the child.
   Term reason_to_decline(const ChildSpec&) const;
@@ -49,10 +49,10 @@ class Fallbacks {
   void erase_all();
   const Kept* find(const Term& id) const;
   bool is_declined(const Term& id) const;
-  std::vector<Term> ids() const { return std::views::keys(kept_) | std::ranges::to<std::vector>(); }
+  std::vector<Term> ids() const;
 
   // Returns the owners for which this member keeps children.
-  NodeSet owners() const { return std::views::keys(counts_) | std::ranges::to<NodeSet>(); }
+  NodeSet owners() const;
   // Tells whether those have changed since the last call.
   bool take_news() { return std::exchange(has_news_, false); }
 
@@ -66,7 +66,7 @@ class Fallbacks {
  private:
   Kept& entry(const Term& id, const Term& owner);
 
-  std::function<bool(const ChildSpec&)> has_class_;
+  SharedFunction<bool(const ChildSpec&)> has_class_;
   OrderedTable<Term, Term> sent_back_;  // It maps an id to the text.
   OrderedTable<Term, Kept> kept_;
   std::map<Term, std::size_t, Precedes> counts_;  // of kept_, by owner

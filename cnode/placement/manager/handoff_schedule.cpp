@@ -36,7 +36,7 @@ bool HandoffSchedule::awaits_trial(const Move& move, Instant now) const {
 }
 
 void HandoffSchedule::begin_moves(Instant now, const Check& check,
-                                  const std::function<void(const Move&)>& begin) {
+                                  const SharedFunction<void(const Move&)>& begin) {
   if (awaits_ring_ || to_move_.empty()) return;
   const std::size_t limit = source_.size() + room_for_moves(now);
   while (!to_move_.empty() && source_.size() < limit) {

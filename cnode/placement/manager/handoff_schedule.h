@@ -5,11 +5,11 @@
 // requests. ChildHandoffs decides what becomes of a child whose turn it is.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <ranges>
 #include <unordered_set>
 
+#include "otp/util/shared_function.h"
 #include "placement/manager/activation_trials.h"
 #include "placement/manager/members_view.h"
 #include "placement/manager/move_rate.h"
@@ -47,9 +47,9 @@ class HandoffSchedule {
     std::optional<ActivationTrials::Subject> trial = {};
   };
   // It returns nullopt for a child that no longer has to move.
-  using Check = std::function<std::optional<Move>(const Term& id)>;
+  using Check = SharedFunction<std::optional<Move>(const Term& id)>;
   // Calls `begin` for each child whose turn it is.
-  void begin_moves(Instant now, const Check&, const std::function<void(const Move&)>& begin);
+  void begin_moves(Instant now, const Check&, const SharedFunction<void(const Move&)>& begin);
 
   // ---- reviews ----------------------------------------------------------------------------------
   void review(const Term& id) { to_review_.try_emplace(id); }

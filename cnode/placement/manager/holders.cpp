@@ -6,6 +6,8 @@
 
 namespace supervisorring {
 
+Holders::Holders(const MembersView& members, ChildEffects& effects) : asks_(members, effects) {}
+
 void Holders::await_view() {
   mode_ = Mode::pending;
   declaration_ = Declaration::none;

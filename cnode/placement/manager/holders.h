@@ -12,7 +12,7 @@ namespace supervisorring {
 
 class Holders {
  public:
-  Holders(const MembersView& members, ChildEffects& effects) : asks_(members, effects) {}
+  Holders(const MembersView& members, ChildEffects& effects);
 
   // ---- views ------------------------------------------------------------------------------------
   // No holder is known until the next view has begun and all its members have declared.

@@ -22,6 +22,9 @@ std::optional<Term> current_owner(const MembersView& members, const KnownChild& 
   return owner_on(*members.ring(), child);
 }
 
+KnownChildren::KnownChildren(Term self, ChildEffects& effects)
+    : self_(std::move(self)), effects_(effects) {}
+
 Result<Term> KnownChildren::owner_of(const Term& id, const MembersView& members) const {
   if (members.nobody()) return Error{"no member is up"};
   const auto key = key_of(id);

@@ -82,7 +82,7 @@ class KnownChildren {
  public:
   using Item = std::pair<const Term, KnownChild>;
 
-  KnownChildren(Term self, ChildEffects& effects) : self_(std::move(self)), effects_(effects) {}
+  KnownChildren(Term self, ChildEffects& effects);
 
   // The supervisor whose table is looked at, or null. All children are to be placed again.
   void attach(const Supervisor* local) { local_ = local, placed_by_.reset(); }

@@ -5,6 +5,8 @@
 
 namespace supervisorring {
 
+MembersView::MembersView(Term self) : self_(std::move(self)) {}
+
 void MembersView::look(Instant now) {
   views_differ_ = now < views_differ_until_;
   views_differ_until_ = now + kViewsDiffer;

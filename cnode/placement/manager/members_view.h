@@ -33,7 +33,7 @@ class MembersView {
  public:
   using Names = std::set<Term, Precedes>;
 
-  explicit MembersView(Term self) : self_(std::move(self)) {}
+  explicit MembersView(Term self);
   void share_rings(std::shared_ptr<RingStore> rings) { rings_ = std::move(rings); }
 
   // The ring of all up members, and that of those that may own the children. Gives the members that

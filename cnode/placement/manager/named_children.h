@@ -7,9 +7,9 @@
 // named: unnamed() gives those. What is not named for a moment only is spared.
 #pragma once
 
-#include <functional>
 #include <unordered_map>
 
+#include "otp/util/shared_function.h"
 #include "placement/manager/known_children.h"
 #include "placement/manager/static_children.h"
 #include "storage/interface/named_change.h"
@@ -32,7 +32,7 @@ class NamedChildren {
     return statics_ ? statics_->find(id) : SharedSpec();
   }
   // Gives a child that is `in_list`; null: it is not there any more.
-  void set_list(std::function<SharedSpec(const Term& id)> list) { list_ = std::move(list); }
+  void set_list(SharedFunction<SharedSpec(const Term& id)> list) { list_ = std::move(list); }
   // That list names all dynamic children but the temporary ones.
   void set_list_has_all(bool has_all) { list_has_all_ = has_all && list_; }
   SharedSpec spec_of(const Term& id) const;  // null: nobody names it
@@ -67,7 +67,7 @@ class NamedChildren {
   };
 
   KnownChildren& known_;
-  std::function<SharedSpec(const Term& id)> list_;
+  SharedFunction<SharedSpec(const Term& id)> list_;
   const StaticChildren* statics_ = nullptr;
   bool list_has_all_ = false;
   SharedSpecs named_;

@@ -11,7 +11,7 @@
 namespace supervisorring {
 
 struct OpenHandoffs {
-  OpenHandoffs(Term self, handoff::Number first) : out(std::move(self), first, effects) {}
+  OpenHandoffs(Term self, handoff::Number first);
 
   bool contains(const Term& id) const { return out.contains(id) || in.contains(id); }
   std::size_t size() const { return out.size() + in.size(); }

@@ -13,9 +13,7 @@ namespace supervisorring {
 class StaticChildren {
  public:
   StaticChildren() = default;
-  explicit StaticChildren(SharedSpecs specs) : specs_(std::move(specs)), by_id_(specs_) {
-    std::ranges::sort(by_id_, is_before, &ChildSpec::id);
-  }
+  explicit StaticChildren(SharedSpecs specs);
 
   const SharedSpecs& specs() const { return specs_; }
 

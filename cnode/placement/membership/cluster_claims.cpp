@@ -76,7 +76,7 @@ bool ClusterClaims::stays_apart(const Term& node, const ClusterClaim& theirs) co
           theirs.cluster != own && !may_merge_with(node) && !is_about_to_follow(node, theirs));
 }
 
-void ClusterClaims::refresh(ProcessContext& context, const std::function<NodeSet()>& removed) {
+void ClusterClaims::refresh(ProcessContext& context, const SharedFunction<NodeSet()>& removed) {
   has_rival_ = has_rival_ && settings_.uses_voters();
   is_undecided_ = std::ranges::any_of(claims_, [this](const auto& each) {
     return deters(each.second) && (ring_.is_member(each.first) || met_.contains(each.first));
@@ -100,7 +100,7 @@ void ClusterClaims::refresh(ProcessContext& context, const std::function<NodeSet
   has_rival_ = !unrelated().empty();
 }
 
-void ClusterClaims::pass_claims_to_core(const std::function<NodeSet()>& removed) {
+void ClusterClaims::pass_claims_to_core(const SharedFunction<NodeSet()>& removed) {
   if (const auto oldest = oldest_that_serves()) core_->meet(claims_.at(oldest->member));
   for (const auto& [node, theirs] : claims_)
     if (ring_.is_member(node)) core_->meet(theirs);

@@ -21,6 +21,7 @@
 #include "cluster/member/peer_topic.h"
 #include "cluster/member/settings.h"
 #include "cluster/views/views.h"
+#include "otp/util/shared_function.h"
 #include "placement/legacy/legacy_detector.h"
 
 namespace supervisorring {
@@ -104,7 +105,7 @@ class ClusterClaims final : public PeerTopic {
   void forget(const Term& node);
   // Passes the claims to the core, and updates foreign(). REQUIRES: start() has been called.
   // `removed` has the names that a command has taken out of the ring.
-  void refresh(ProcessContext&, const std::function<NodeSet()>& removed);
+  void refresh(ProcessContext&, const SharedFunction<NodeSet()>& removed);
   // Gossip has come from the node. Returns true if that is refused, which makes the node foreign.
   bool refuses_gossip(const Term& node);
 
@@ -138,7 +139,7 @@ class ClusterClaims final : public PeerTopic {
  private:
   void send_to(ProcessContext&, const Term& node) const;
   bool stays_apart(const Term& node, const ClusterClaim& theirs) const;
-  void pass_claims_to_core(const std::function<NodeSet()>& removed);
+  void pass_claims_to_core(const SharedFunction<NodeSet()>& removed);
   bool deters(const ClusterClaim& theirs) const;
   bool is_about_to_follow(const Term& node, const ClusterClaim& theirs) const;
   bool yields_to(const Term& node, const ClusterClaim& theirs) const;

@@ -13,6 +13,11 @@ constexpr std::string_view kJoinsConnectedKey = "joins_connected";
 
 }  // namespace
 
+ConnectedNodes::ConnectedNodes(const RingView& ring, const MemberSettings& settings,
+                               const Peers& peers, const CurrentView& views,
+                               const Supervisors& supervisors)
+    : ring_(ring), settings_(settings), peers_(peers), views_(views), supervisors_(supervisors) {}
+
 void ConnectedNodes::started(ProcessContext& context) {
   may_found_at_ = context.time().now + kAwaitSupervisor;
   if (settings_.host->kept(atom(kJoinsConnectedKey)) != nullptr) mode_ = JoinMode::connected;

@@ -41,8 +41,7 @@ enum class JoinMode : std::uint8_t {
 class ConnectedNodes : public PeerTopic {
  public:
   ConnectedNodes(const RingView& ring, const MemberSettings& settings, const Peers& peers,
-                 const CurrentView& views, const Supervisors& supervisors)
-      : ring_(ring), settings_(settings), peers_(peers), views_(views), supervisors_(supervisors) {}
+                 const CurrentView& views, const Supervisors& supervisors);
 
   // Call it before the node starts.
   void set_mode(JoinMode mode) { mode_ = mode; }

@@ -69,6 +69,9 @@ Result<std::vector<ChildFault>> read_crash_file(const Bytes& content) {
 
 // ---- the records -----------------------------------------------------------------------------
 
+ChildFaults::ChildFaults(const RingView& ring, const Supervisors& supervisors)
+    : ring_(ring), supervisors_(supervisors) {}
+
 void ChildFaults::start(std::vector<ChildFault> of_crash_file) {
   stores_->children.visit_faults(
       [this](const Term& name, const Term& value) { changed(name, value); });

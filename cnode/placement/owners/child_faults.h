@@ -21,6 +21,7 @@
 #include "cluster/member/peer_topic.h"
 #include "otp/supervisor/crash_loops.h"
 #include "otp/util/ordered_table.h"
+#include "otp/util/shared_function.h"
 #include "storage/interface/store.h"
 #include "storage/interface/upcalls.h"
 
@@ -68,8 +69,7 @@ Result<std::vector<ChildFault>> read_crash_file(const Bytes& content);
 
 class ChildFaults : public PeerTopic, public FaultListener {
  public:
-  ChildFaults(const RingView& ring, const Supervisors& supervisors)
-      : ring_(ring), supervisors_(supervisors) {}
+  ChildFaults(const RingView& ring, const Supervisors& supervisors);
   // Call it once, before any other method. The stores are not owned.
   void connect(Stores& stores) { stores_ = &stores; }
 
@@ -78,7 +78,7 @@ class ChildFaults : public PeerTopic, public FaultListener {
 
   // Whose faults bar a child here. By default every child is C++ of this member's build.
   enum class Concern : std::uint8_t { none, own_build, every_build };
-  void set_concern(std::function<Concern(const ChildKey&)> of) { concern_of_ = std::move(of); }
+  void set_concern(SharedFunction<Concern(const ChildKey&)> of) { concern_of_ = std::move(of); }
   void set_build(Build);
   Build build() const { return build_; }
 
@@ -146,7 +146,7 @@ class ChildFaults : public PeerTopic, public FaultListener {
   const Supervisors& supervisors_;
   Stores* stores_ = nullptr;
   FaultListener* listener_ = nullptr;
-  std::function<Concern(const ChildKey&)> concern_of_ = [](auto&) { return Concern::own_build; };
+  SharedFunction<Concern(const ChildKey&)> concern_of_ = [](auto&) { return Concern::own_build; };
   Build build_ = Build::any;
   CrashLoops server_loops_ = no_server_loops();
   OrderedTable<Term, std::vector<Known>> by_child_;  // by {Supervisor, Id}

@@ -18,6 +18,7 @@
 #include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
 #include "otp/node/process.h"
+#include "otp/util/shared_function.h"
 #include "placement/manager/move_rate.h"
 #include "placement/owners/eligible.h"
 
@@ -59,7 +60,7 @@ class Draining : public PeerTopic {
   void started(ProcessContext&);
   Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   void gone(ProcessContext&, const Term& node) override { drains_.gone(node); }
-  void forget_if(const std::function<bool(const Term& node)>& stranger) {
+  void forget_if(const SharedFunction<bool(const Term& node)>& stranger) {
     drains_.forget_if(stranger);
   }
   // `up`: all up members. Ends the drain of this member if one of them would place children here

@@ -40,6 +40,19 @@ bool is_ours(const PeerInfo* peer, Instant now) {
 
 // ---- facts ----------------------------------------------------------------------------------
 
+OwnerResolver::OwnerResolver(const RingView& ring, const MemberSettings& settings,
+                             const Peers& peers, const ViewDriver& views,
+                             const Supervisors& supervisors, Draining& draining, Weights& weights,
+                             ChildFaults& faults)
+    : ring_(ring),
+      settings_(settings),
+      peers_(peers),
+      views_(views),
+      supervisors_(supervisors),
+      draining_(draining),
+      weights_(weights),
+      faults_(faults) {}
+
 MemberKind OwnerResolver::kind_of(const Term& node) const {
   const auto known = kinds_.find(node);
   return known == kinds_.end() ? MemberKind::unknown : known->second;
@@ -478,7 +491,7 @@ void OwnerResolver::ask_legacy(ProcessContext& context) {
 }
 
 void OwnerResolver::find_by_all(ProcessContext& context, const Term& supervisor,
-                                std::function<void(ProcessContext&, std::vector<Term>)> then) {
+                                SharedFunction<void(ProcessContext&, std::vector<Term>)> then) {
   struct Asked {
     std::size_t open = 1;
     std::vector<Term> found;

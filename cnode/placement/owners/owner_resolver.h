@@ -6,7 +6,6 @@
 // member has said what it is or runs.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -20,6 +19,7 @@
 #include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
 #include "otp/node/process.h"
+#include "otp/util/shared_function.h"
 #include "placement/owners/eligible.h"
 
 namespace supervisorring {
@@ -75,15 +75,7 @@ class OwnerResolver {
  public:
   OwnerResolver(const RingView& ring, const MemberSettings& settings, const Peers& peers,
                 const ViewDriver& views, const Supervisors& supervisors, Draining& draining,
-                Weights& weights, ChildFaults& faults)
-      : ring_(ring),
-        settings_(settings),
-        peers_(peers),
-        views_(views),
-        supervisors_(supervisors),
-        draining_(draining),
-        weights_(weights),
-        faults_(faults) {}
+                Weights& weights, ChildFaults& faults);
 
   // ---- asking -------------------------------------------------------------------------------
   // Never null. Empty: nobody may own a child, or it is not known yet who may. The same object
@@ -144,7 +136,7 @@ class OwnerResolver {
   // Before a supervisor with `members` starts on a BEAM. `then` gets the up members that run it and
   // do not know `members`.
   void find_by_all(ProcessContext&, const Term& supervisor,
-                   std::function<void(ProcessContext&, std::vector<Term>)> then);
+                   SharedFunction<void(ProcessContext&, std::vector<Term>)> then);
 
  private:
   std::vector<MemberFacts> facts(std::vector<Term> up) const;

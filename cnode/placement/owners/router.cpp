@@ -50,6 +50,8 @@ void RepeatableCalls::fail_unless_member(ProcessContext& context, const RingView
   }
 }
 
+Router::Router(SupervisorState& sup) : sup_(sup) {}
+
 Router::Routed Router::unwrap(const Term& request) {
   if (!request.is_tagged("routed", 3)) return {request};
   return {request[2], request[1].as_int64().value_or(kMaxHops)};

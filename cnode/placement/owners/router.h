@@ -5,13 +5,13 @@
 #pragma once
 
 #include <deque>
-#include <functional>
 #include <list>
 #include <memory>
 
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/current_view.h"
 #include "otp/node/process.h"
+#include "otp/util/shared_function.h"
 #include "placement/manager/route.h"
 
 namespace supervisorring {
@@ -54,9 +54,9 @@ class Router {
   static Routed unwrap(const Term& request);
 
   // Gets Kind::wait only if the time is over.
-  using Then = std::function<void(ProcessContext&, const Route&)>;
+  using Then = SharedFunction<void(ProcessContext&, const Route&)>;
 
-  explicit Router(SupervisorState& sup) : sup_(sup) {}
+  explicit Router(SupervisorState& sup);
 
   // `then` runs in the calling process, at once or later.
   void route(ProcessContext&, const Term& id, Need, Then then);
@@ -71,7 +71,7 @@ class Router {
   // A member that copies the store may have no view for minutes, so it names one that has, or [].
   void set_proxy(Term node) { proxy_ = std::move(node); }
   // A child does not start while this function says that its state is on its way.
-  using AwaitsState = std::function<bool(const Term& id, Instant)>;
+  using AwaitsState = SharedFunction<bool(const Term& id, Instant)>;
   void set_awaits_state(AwaitsState awaits) { awaits_state_ = std::move(awaits); }
   void retry(ProcessContext&);
   bool has_waiting() const { return !waiting_.empty(); }

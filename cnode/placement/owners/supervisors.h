@@ -13,6 +13,7 @@
 #include "cluster/member/supervisor_definition.h"
 #include "otp/node/post_box.h"
 #include "otp/supervisor/supervisor.h"
+#include "otp/util/shared_function.h"
 #include "placement/manager/child_manager.h"
 #include "placement/manager/progress.h"
 #include "placement/manager/static_children.h"
@@ -88,13 +89,7 @@ struct SupervisorState {
   // Beside a BEAM: start_link waits there for the first children, at most until then.
   std::optional<Instant> up_until;
 
-  std::shared_ptr<SpecSource> make_list(Host& host, SpecStore& lists) const {
-    const auto* const remote = std::get_if<RemoteDefinition>(&definition.source);
-    const auto nodes = [known = beams, node = remote ? remote->node : Term()] {
-      return known->handler_nodes(node);
-    };
-    return make_spec_source(definition, handlers, nodes, host, lists);
-  }
+  std::shared_ptr<SpecSource> make_list(Host& host, SpecStore& lists) const;
 
   // The local supervisor calls these two. REQUIRES for the first: `local` is set.
   void open_local(LocalSup& process, const Term& pid) {
@@ -103,31 +98,13 @@ struct SupervisorState {
     local_box.open(pid);
     manager_is_starting = !manager_box.is_open();
   }
-  void close_local(Instant now) {
-    local_box.close();
-    local_process = nullptr;
-    if (manager) manager->attach(nullptr, now);
-    local.reset();
-  }
+  void close_local(Instant now);
 
   // Only the children that have yet to start stay in `diverged`.
-  std::vector<Term> take_running_diverged() {
-    std::vector<Term> running;
-    std::erase_if(diverged, [&](const Term& id) {
-      const auto child = local->find(id);
-      const bool is_running = child && child->state == Supervisor::ChildState::running;
-      if (is_running) running.push_back(id);
-      return is_running || !child;
-    });
-    return running;
-  }
+  std::vector<Term> take_running_diverged();
 
   // It runs in the child manager's process.
-  void tell_manager(ProcessContext& from, std::function<void(ChildManager&, Instant)> what) {
-    manager_box.put(from, [this, what = std::move(what)](ProcessContext& own) {
-      what(*manager, own.time().now);
-    });
-  }
+  void tell_manager(ProcessContext& from, SharedFunction<void(ChildManager&, Instant)> what);
 
   bool runs() const { return phase == SupervisorPhase::running; }
   bool holds_children() const { return local && local->size() > 0; }
@@ -146,14 +123,8 @@ struct Supervisors {
     const auto it = by_name.find(std::string(name.atom_name()));
     return it == by_name.end() ? nullptr : it->second.get();
   }
-  void notify_managers(ProcessContext& from, MemberEvent event) const {
-    for (const auto& [name, sup] : by_name) sup->manager_box.notify(from, event);
-  }
-  void notify_managers(ProcessContext& from, MemberEvent event, const ViewScope& scope) const {
-    if (!scope) return notify_managers(from, event);
-    for (const Term& name : *scope)
-      if (SupervisorState* const sup = find(name)) sup->manager_box.notify(from, event);
-  }
+  void notify_managers(ProcessContext& from, MemberEvent event) const;
+  void notify_managers(ProcessContext& from, MemberEvent event, const ViewScope& scope) const;
 };
 
 }  // namespace supervisorring

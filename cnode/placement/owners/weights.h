@@ -11,6 +11,7 @@
 #include "cluster/member/member_words.h"
 #include "cluster/member/peer_topic.h"
 #include "cluster/member/settings.h"
+#include "otp/util/shared_function.h"
 #include "placement/owners/eligible.h"
 
 namespace supervisorring {
@@ -31,7 +32,7 @@ class Weights : public PeerTopic {
   std::optional<Term::Pair> entry() const override;
   Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   void gone(ProcessContext&, const Term& node) override { words_.gone(node); }
-  void forget_if(const std::function<bool(const Term& node)>& stranger) {
+  void forget_if(const SharedFunction<bool(const Term& node)>& stranger) {
     words_.forget_if(stranger);
   }
   // `up`: all up members. Logs whether the weights count.

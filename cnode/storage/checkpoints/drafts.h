@@ -5,16 +5,16 @@
 // wait for such a *long write*. The pieces of an imported record go into a draft too.
 #pragma once
 
-#include <functional>
 #include <string>
 
+#include "otp/util/shared_function.h"
 #include "storage/checkpoints/replica_driver.h"
 
 namespace supervisorring {
 
 // Gives the page that begins at a name, at once or later.
-using RowsAnswer = std::function<void(ProcessContext&, Result<store::RowsPage>)>;
-using RowSource = std::function<void(ProcessContext&, const std::string& from, RowsAnswer)>;
+using RowsAnswer = SharedFunction<void(ProcessContext&, Result<store::RowsPage>)>;
+using RowSource = SharedFunction<void(ProcessContext&, const std::string& from, RowsAnswer)>;
 
 // Answers ok when the next page may follow. After the last one, the draft is ready to be written.
 void append_to_draft(ProcessContext&, ReplicaDriver&, const store::HeldRowsPtr& draft,

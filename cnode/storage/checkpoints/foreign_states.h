@@ -13,6 +13,7 @@
 #include <unordered_map>
 
 #include "cluster/views/view_record.h"
+#include "otp/util/shared_function.h"
 #include "storage/checkpoints/drafts.h"
 #include "storage/interface/keys.h"
 #include "storage/interface/store.h"
@@ -32,7 +33,7 @@ class ForeignStates {
   Result<store::Page> read_page(const store::Key& from) const;
   // Answers ok once the states have committed. `clock` is what the pages up to this one cover.
   // Answers wait if it has asked for a higher view, in which the page has to be given again.
-  using RowSources = std::function<RowSource(const store::SideRows&)>;
+  using RowSources = SharedFunction<RowSource(const store::SideRows&)>;
   void take(ProcessContext&, ClusterId from, store::Page, const RowSources&, Answer);
   // Until this is called, a later version from the same cluster replaces a state that was taken.
   void forget_imports() { imports_.clear(); }
@@ -63,7 +64,7 @@ class ForeignStates {
     store::Key key;
     store::SideRows rows;
   };
-  using Work = std::function<Term(ProcessContext&)>;
+  using Work = SharedFunction<Term(ProcessContext&)>;
 
   store::Record load_whole(const store::Record&, store::Loads) const;
   // These throw Error.

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <deque>
-#include <functional>
 #include <optional>
 #include <string>
 #include <unordered_map>
@@ -14,6 +13,7 @@
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/current_view.h"
 #include "cluster/member/settings.h"
+#include "otp/util/shared_function.h"
 #include "storage/checkpoints/replica_driver.h"
 #include "storage/interface/store.h"
 
@@ -22,12 +22,12 @@ namespace supervisorring {
 class ReadQueue {
  public:
   using Answer = Store::Answer;
-  using Run = std::function<void(ProcessContext&, const Answer&)>;
+  using Run = SharedFunction<void(ProcessContext&, const Answer&)>;
   enum class Barrier : bool { no, yes };
 
   // `on_first_available` runs once, before the first request that finds the store available.
   ReadQueue(const RingView& ring, const CurrentView& views, ReplicaDriver& records,
-            std::function<void()> on_first_available)
+            SharedFunction<void()> on_first_available)
       : ring_(ring),
         views_(views),
         records_(records),
@@ -68,7 +68,7 @@ class ReadQueue {
   const RingView& ring_;
   const CurrentView& views_;
   ReplicaDriver& records_;
-  const std::function<void()> on_first_available_;
+  const SharedFunction<void()> on_first_available_;
   bool has_been_available_ = false;
   std::deque<Waiting> waiting_;
   std::unordered_map<std::string, std::size_t> waiting_of_;  // It counts them by name.
@@ -80,7 +80,7 @@ class ReadQueue {
 // says that there is none. A request that has waited for kStoreTimeout fails with the remedy.
 class FoundingGate {
  public:
-  using Run = std::function<void(ProcessContext&, StoreAnswer)>;
+  using Run = SharedFunction<void(ProcessContext&, StoreAnswer)>;
 
   explicit FoundingGate(const MemberSettings& settings) : settings_(settings) {}
 

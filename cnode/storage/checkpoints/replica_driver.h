@@ -20,6 +20,7 @@
 #include "cluster/member/store_result.h"
 #include "cluster/views/view.h"
 #include "otp/node/post_box.h"
+#include "otp/util/shared_function.h"
 #include "storage/checkpoints/corruption_watch.h"
 #include "storage/embedded/memory_disk.h"
 #include "storage/embedded/replica.h"
@@ -91,7 +92,7 @@ class ReplicaDriver final : public PeerTopic {
   void after_barrier(ProcessContext&, Answer);
   // Runs the work once the condition holds, which is checked after each step. Other inputs get
   // their turn between two such works.
-  using Condition = std::function<bool(const store::Replica&, Instant now)>;
+  using Condition = SharedFunction<bool(const store::Replica&, Instant now)>;
   void in_turn(ProcessContext&, Condition, ProcessWork);
   // Makes this a new, empty replica. REQUIRES: it shares its records with nobody until `then`.
   void erase_all(ProcessContext&, ProcessWork then);

@@ -303,7 +303,7 @@ std::size_t Branches::unwritten_pages() const {
 // ---- housekeeping ----------------------------------------------------------------------------
 
 // Release 0.7 ignores the markers, so after a rollback it may have used such a branch again.
-bool Branches::collect(const std::function<RecordPtr(const Key&)>& record_of) {
+bool Branches::collect(const SharedFunction<RecordPtr(const Key&)>& record_of) {
   try {
     return loose_.collect([&](const Branch& branch) {
       return !holds_of(branch).empty() || continues(*record_of(branch.key), branch.name);
@@ -342,7 +342,7 @@ void LooseBranches::discard(const Branch& branch) {
   look_again();
 }
 
-bool LooseBranches::collect(const std::function<bool(const Branch&)>& is_in_use) {
+bool LooseBranches::collect(const SharedFunction<bool(const Branch&)>& is_in_use) {
   const bool may_erase = has_work();
   const Position before = last_page_;
   while (may_erase && next_ && !budget_.is_spent()) {

@@ -21,7 +21,6 @@
 #pragma once
 
 #include <deque>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -29,6 +28,7 @@
 #include <string>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "storage/embedded/side_table.h"
 
 namespace supervisorring::store {
@@ -71,7 +71,7 @@ class LooseBranches {
   void look_again() { next_.emplace(); }
 
   // Call it in each step. Returns true if it has erased a page. It throws DiskError.
-  bool collect(const std::function<bool(const Branch&)>& is_in_use);
+  bool collect(const SharedFunction<bool(const Branch&)>& is_in_use);
   bool has_work() const { return next_ && rows_.is_written(last_page_); }
 
  private:
@@ -128,7 +128,7 @@ class Branches {
 
   // ---- housekeeping ----------------------------------------------------------------------------
   // Call it in each step. Returns true if it has erased a page of loose rows.
-  bool collect(const std::function<RecordPtr(const Key&)>& record_of);
+  bool collect(const SharedFunction<RecordPtr(const Key&)>& record_of);
   bool has_garbage() const { return loose_.has_work(); }
   // Finds the holds and drafts that have ended.
   void tick();

@@ -4,8 +4,7 @@
 // under way. They throw DiskError. A visitor returns false to stop, and must not use the disk.
 #pragma once
 
-#include <functional>
-
+#include "otp/util/shared_function.h"
 #include "storage/embedded/record.h"
 
 namespace supervisorring::store {
@@ -56,7 +55,7 @@ enum class Soundness : std::uint8_t { unknown, sound, corrupt };
 class Disk {
  public:
   template <class T>
-  using Visit = std::function<bool(T&&)>;
+  using Visit = SharedFunction<bool(T&&)>;
   virtual ~Disk() = default;
 
   virtual bool is_durable() const = 0;

@@ -21,6 +21,7 @@
 
 #include <utility>
 
+#include "otp/util/shared_function.h"
 #include "storage/embedded/edit_log.h"
 #include "storage/embedded/messages.h"
 #include "storage/embedded/table.h"
@@ -78,7 +79,7 @@ class LocalCopy {
   void keep_offered(HeldRowsPtr draft);
 
   // The observer sees each record just before it is replaced, and may load it.
-  using Observer = std::function<void(const Record&)>;
+  using Observer = SharedFunction<void(const Record&)>;
   void before_change(Observer observer) { before_change_ = std::move(observer); }
 
   // ---- catching up -----------------------------------------------------------------------------

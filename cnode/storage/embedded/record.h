@@ -12,8 +12,7 @@
 // replica without that version fetches the record.
 #pragma once
 
-#include <functional>
-
+#include "otp/util/shared_function.h"
 #include "storage/embedded/clock.h"
 #include "storage/embedded/limits.h"
 #include "storage/interface/types.h"
@@ -117,7 +116,7 @@ struct Change {
   std::size_t size() const;
 };
 
-using HasSeen = std::function<bool(const Dot&)>;
+using HasSeen = SharedFunction<bool(const Dot&)>;
 
 // Merges the record of a replica that has `their_clock`. Returns false if `mine` stays as it is.
 // REQUIRES: neither record is lost.

@@ -5,7 +5,6 @@
 // the children that it names.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -15,6 +14,7 @@
 #include "otp/node/process.h"
 #include "otp/supervisor/child_spec.h"
 #include "otp/supervisor/start_attempt.h"
+#include "otp/util/shared_function.h"
 #include "storage/interface/named_change.h"
 #include "supervisorring/result.h"
 
@@ -26,15 +26,15 @@ class SpecStore;
 inline constexpr Duration kHandlerTimeout = std::chrono::seconds(10);
 
 // Returns the BEAM nodes that have a supervisor's handlers, the preferred one first.
-using HandlerNodes = std::function<std::vector<Term>()>;
+using HandlerNodes = SharedFunction<std::vector<Term>()>;
 
 // A read keeps its source alive, since a new definition may replace that meanwhile.
 class SpecSource : public std::enable_shared_from_this<SpecSource> {
  public:
-  using Then = std::function<void(ProcessContext&)>;
+  using Then = SharedFunction<void(ProcessContext&)>;
   using Answer = StoreAnswer;
   // What keeps the child: a module on a BEAM, [] for a C++ ChildHandler, nullopt for nothing.
-  using Found = std::function<void(ProcessContext&, Result<std::optional<Term>>)>;
+  using Found = SharedFunction<void(ProcessContext&, Result<std::optional<Term>>)>;
 
   virtual ~SpecSource() = default;
 

@@ -97,6 +97,9 @@ class ListOfSupervisor : public SpecSource {
 
 }  // namespace
 
+SpecStore::SpecStore(const Peers& peers, const ChildTables& tables, FaultListener& fault_listener)
+    : peers_(peers), tables_(tables), fault_listener_(fault_listener) {}
+
 std::unique_ptr<SpecSource> SpecStore::list_of(const Term& supervisor) {
   return std::make_unique<ListOfSupervisor>(*this, supervisor);
 }
@@ -166,7 +169,7 @@ bool SpecStore::is_static(const Term& supervisor, const Term& id) const {
   return tables_.is_static({supervisor, id});
 }
 
-void SpecStore::visit_faults(const std::function<void(const Term&, const Term&)>& visit) const {
+void SpecStore::visit_faults(const SharedFunction<void(const Term&, const Term&)>& visit) const {
   visit_specs([&](const Term& key, const Term& value) {
     if (key.is_tagged(kFaultsKey, 2)) visit(key[1], value);
   });

@@ -9,6 +9,7 @@
 
 #include "cluster/member/peers.h"
 #include "otp/util/ordered_table.h"
+#include "otp/util/shared_function.h"
 #include "storage/interface/spec_source.h"
 #include "storage/interface/upcalls.h"
 
@@ -21,8 +22,7 @@ class SpecStore {
  public:
   using Answer = SpecSource::Answer;
 
-  SpecStore(const Peers& peers, const ChildTables& tables, FaultListener& fault_listener)
-      : peers_(peers), tables_(tables), fault_listener_(fault_listener) {}
+  SpecStore(const Peers& peers, const ChildTables& tables, FaultListener& fault_listener);
   virtual ~SpecStore() = default;
 
   std::unique_ptr<SpecSource> list_of(const Term& supervisor);
@@ -45,7 +45,7 @@ class SpecStore {
   std::optional<NamedChanges> changes(const Term& supervisor, std::uint64_t& read);
 
   // The lists also keep the records of child_faults.h. `name` is {Supervisor, Id, Token}.
-  void visit_faults(const std::function<void(const Term& name, const Term& value)>&) const;
+  void visit_faults(const SharedFunction<void(const Term& name, const Term& value)>&) const;
 
   // ---- the backend -----------------------------------------------------------------------------
   // This member knows all the children that there are.
@@ -67,7 +67,7 @@ class SpecStore {
   virtual std::optional<Term> spec_of(const Term& key) const = 0;  // by {Supervisor, Id}
 
  protected:
-  using Visit = std::function<void(const Term& key, const Term& spec)>;
+  using Visit = SharedFunction<void(const Term& key, const Term& spec)>;
   virtual void visit_specs(const Visit&) const = 0;
 
   void spec_changed(ProcessContext&, const Term& key);

@@ -6,9 +6,9 @@
 #pragma once
 
 #include <cstddef>
-#include <functional>
 
 #include "cluster/member/store_result.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
@@ -27,7 +27,7 @@ class StateScan {
 
   // Answers {ok, [Supervisor], NextCursor | done} with one element for each state of the wanted
   // supervisors, or an error. It may lag behind the latest writes.
-  using Wanted = std::function<bool(const Term& supervisor)>;
+  using Wanted = SharedFunction<bool(const Term& supervisor)>;
   virtual void list_owners(ProcessContext&, const Wanted&, const Term& cursor, StoreAnswer) = 0;
 };
 

@@ -11,7 +11,6 @@
 // It is used on the node's thread only. An answer comes in any process, at once or later.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -21,6 +20,7 @@
 #include "cluster/member/server_write.h"
 #include "cluster/member/store_result.h"
 #include "otp/node/process.h"
+#include "otp/util/shared_function.h"
 #include "storage/interface/keys.h"
 #include "storage/interface/saved_states.h"
 
@@ -141,7 +141,7 @@ class Store {
     store::DueRow row;  // Its key is the backend's own.
     ChildKey child;     // Both fields are [] if the key cannot be read.
   };
-  using DuePage = std::function<void(ProcessContext&, const Result<std::vector<Due>>&)>;
+  using DuePage = SharedFunction<void(ProcessContext&, const Result<std::vector<Due>>&)>;
   // Lists at most `count` side rows that follow `after` and are due by then. They are only hints:
   // the list may lag, and may have rows that never commit.
   virtual void due(ProcessContext&, store::DueTime until, const store::DueRow& after,

@@ -5,16 +5,16 @@
 // Behind a pooler it prepares no named statements.
 #pragma once
 
-#include <functional>
 #include <memory>
 
+#include "otp/util/shared_function.h"
 #include "storage/libpq/postgres_url.h"
 #include "storage/postgres/sql.h"
 
 namespace supervisorring {
 
 // It is called on the connection's thread.
-using SqlEventHandler = std::function<void(sql::Event)>;
+using SqlEventHandler = SharedFunction<void(sql::Event)>;
 
 // It does not connect yet.
 std::unique_ptr<sql::Connection> make_postgres_connection(const PostgresUrl&, SqlEventHandler);

@@ -8,12 +8,12 @@
 // goes whole over the connection for scans, since the member's own has to renew the lease.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <span>
 #include <utility>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "storage/interface/store.h"
 #include "storage/postgres/keys.h"
 #include "storage/postgres/session.h"
@@ -24,7 +24,7 @@ class DatabaseBackup final : public Exports, public Imports {
  public:
   using Answer = StoreAnswer;
   // Reads the rows of the children again that an import has changed.
-  using Refresh = std::function<void(ProcessContext&, const std::vector<postgres::RowKey>&)>;
+  using Refresh = SharedFunction<void(ProcessContext&, const std::vector<postgres::RowKey>&)>;
 
   DatabaseBackup(postgres::Session& session, postgres::Session& scans, postgres::Session& backup,
                  Refresh refresh)

@@ -10,6 +10,10 @@
 
 namespace supervisorring {
 
+DatabaseLists::DatabaseLists(const Peers& peers, const ChildTables& tables,
+                             FaultListener& fault_listener, postgres::Session& session)
+    : SpecStore(peers, tables, fault_listener), session_(session) {}
+
 std::optional<Term> DatabaseLists::spec_of(const Term& name) const {
   if (const auto adding = adding_.find(name); adding != adding_.end()) return adding->second.spec;
   const auto found = specs_.find(name);

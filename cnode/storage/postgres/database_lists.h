@@ -18,8 +18,7 @@ namespace supervisorring {
 class DatabaseLists final : public SpecStore {
  public:
   DatabaseLists(const Peers& peers, const ChildTables& tables, FaultListener& fault_listener,
-                postgres::Session& session)
-      : SpecStore(peers, tables, fault_listener), session_(session) {}
+                postgres::Session& session);
 
   void reload(ProcessContext&);
   bool is_loaded() const { return loaded_; }

@@ -44,6 +44,19 @@ std::string damage_in_database(const Term& name, const Term& part) {
          "delete the child";
 }
 
+PostgresStore::PostgresStore(const MemberSettings& settings, const CurrentView& views,
+                             const ChildTables& tables, ChildHolders& holders,
+                             postgres::Session& session, postgres::Session& scans,
+                             postgres::Session& backup, DatabaseLists& lists)
+    : settings_(settings),
+      views_(views),
+      tables_(tables),
+      holders_(holders),
+      session_(session),
+      scans_(scans),
+      backup_(session, scans, backup, std::bind_front(&PostgresStore::refresh, this)),
+      lists_(lists) {}
+
 PostgresStore::Holding* PostgresStore::find(const Term& name, Serial serial) {
   const auto found = holdings_.find(name);
   return found != holdings_.end() && found->second.serial == serial ? &found->second : nullptr;
@@ -594,7 +607,7 @@ bool PostgresStore::doubts_any_claim() const {
 }
 
 void PostgresStore::give_up(ProcessContext& context, Which which,
-                            const std::function<bool(const Term&)>& is_chosen) {
+                            const SharedFunction<bool(const Term&)>& is_chosen) {
   for (const Term& supervisor : tables_.supervisors()) {
     if (!is_chosen(supervisor)) continue;
     for (auto& [name, own] : holdings_)

@@ -26,6 +26,7 @@
 #include "cluster/member/current_view.h"
 #include "cluster/member/settings.h"
 #include "cluster/views/view.h"
+#include "otp/util/shared_function.h"
 #include "storage/interface/store.h"
 #include "storage/interface/upcalls.h"
 #include "storage/postgres/database_backup.h"
@@ -57,15 +58,7 @@ class PostgresStore final : public Store {
  public:
   PostgresStore(const MemberSettings& settings, const CurrentView& views, const ChildTables& tables,
                 ChildHolders& holders, postgres::Session& session, postgres::Session& scans,
-                postgres::Session& backup, DatabaseLists& lists)
-      : settings_(settings),
-        views_(views),
-        tables_(tables),
-        holders_(holders),
-        session_(session),
-        scans_(scans),
-        backup_(session, scans, backup, std::bind_front(&PostgresStore::refresh, this)),
-        lists_(lists) {}
+                postgres::Session& backup, DatabaseLists& lists);
 
   // Takes up the claims of the previous port program.
   void inherit(ProcessContext&);
@@ -75,7 +68,7 @@ class PostgresStore final : public Store {
   bool doubts_any_claim() const;
   // Terminates instances of the chosen supervisors, whose claims are void or free for others.
   enum class Which : bool { saved, all };
-  void give_up(ProcessContext&, Which, const std::function<bool(const Term& supervisor)>&);
+  void give_up(ProcessContext&, Which, const SharedFunction<bool(const Term& supervisor)>&);
   struct RowFacts {
     bool held_here = false;
     Epoch highest = Epoch::none;

@@ -11,13 +11,13 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <list>
 #include <optional>
 #include <span>
 
 #include "cluster/member/store_result.h"
 #include "otp/node/process.h"
+#include "otp/util/shared_function.h"
 #include "storage/postgres/sql.h"
 
 namespace supervisorring::postgres {
@@ -40,7 +40,7 @@ struct Request {
 
   sql::Transaction statements;  // their parameters begin with $2
   // Takes up the results once they are committed, and returns the answer.
-  std::function<StoreResult(ProcessContext&, const Outcome&)> conclude = {};
+  SharedFunction<StoreResult(ProcessContext&, const Outcome&)> conclude = {};
   Answer answer = {};
   std::optional<Duration> timeout = {};
   bool outlasts_timeout = false;
@@ -53,7 +53,7 @@ struct Request {
   // False: it is not sent again once its outcome was lost or its time is up.
   bool is_repeatable = true;
   // If it is set, the statements only read, and it returns those that take their place.
-  std::function<sql::Transaction(const Outcome&)> sequel = {};
+  SharedFunction<sql::Transaction(const Outcome&)> sequel = {};
 };
 
 class RequestQueue {

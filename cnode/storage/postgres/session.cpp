@@ -51,6 +51,9 @@ constexpr const char* kMigrationRemedy =
 
 }  // namespace
 
+Session::Session(sql::Connection& connection, Options options, Listener& listener)
+    : connection_(connection), options_(std::move(options)), listener_(listener) {}
+
 void Session::start(ProcessContext& context, MemberId member) {
   member_ = member;
   node_ = context.node_name().atom_name();
@@ -429,5 +432,7 @@ void Session::opening_failed(ProcessContext& context, const sql::Aborted& abort)
     return lost(context, "the upgrade of its tables waits for a long transaction, such as pg_dump");
   lost(context, abort.why);
 }
+
+void Session::forget_callers() { requests_.clear(); }
 
 }  // namespace supervisorring::postgres

@@ -72,8 +72,7 @@ class Session {
     bool is_refused = false;  // The last connection could not be opened.
   };
 
-  Session(sql::Connection& connection, Options options, Listener& listener)
-      : connection_(connection), options_(std::move(options)), listener_(listener) {}
+  Session(sql::Connection& connection, Options options, Listener& listener);
 
   void start(ProcessContext&, MemberId);
   // The statements of another purpose then have the id of that session's member.
@@ -81,7 +80,7 @@ class Session {
   void submit(ProcessContext&, Request);
   void handle(ProcessContext&, const sql::Event&);
   void tick(ProcessContext&);  // twice a second
-  void forget_callers() { requests_.clear(); }
+  void forget_callers();
   // The next transaction fetches what others have announced so far.
   void poll_soon() { must_poll_ = true; }
   // For the purpose `backup`. The next request begins a transaction that the following ones

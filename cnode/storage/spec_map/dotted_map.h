@@ -7,10 +7,10 @@
 // Pure, and without a will of its own: replica.h says what is taken from whom, and when.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <span>
 
+#include "otp/util/shared_function.h"
 #include "storage/spec_map/entries.h"
 
 namespace supervisorring::replica {
@@ -32,8 +32,8 @@ class DottedMap {
   using Lives = std::map<std::int64_t, Life>;
 
   // Called with each key whose versions have changed, and each life.
-  DottedMap(std::function<void(const Term&)> key_changed,
-            std::function<void(std::int64_t)> life_changed)
+  DottedMap(SharedFunction<void(const Term&)> key_changed,
+            SharedFunction<void(std::int64_t)> life_changed)
       : key_changed_(std::move(key_changed)), life_changed_(std::move(life_changed)) {}
 
   // ---- looking ----
@@ -73,8 +73,8 @@ class DottedMap {
   void know(const Dot& dot);
   Versions merged(const Versions& mine, const Versions& theirs, const Standing&) const;
 
-  std::function<void(const Term&)> key_changed_;
-  std::function<void(std::int64_t)> life_changed_;
+  SharedFunction<void(const Term&)> key_changed_;
+  SharedFunction<void(std::int64_t)> life_changed_;
   Entries entries_;
   Lives lives_;
   Rounds rounds_;

@@ -14,7 +14,7 @@ using namespace replica;
 // Release 0.2 gave this number to every cluster, so that two rings took each other for one.
 constexpr std::int64_t kClusterOfAll = 0x016d'191c'f6f6'aea7;
 
-Replica::Replica(Term self, std::size_t copies, std::function<std::uint64_t()> random,
+Replica::Replica(Term self, std::size_t copies, SharedFunction<std::uint64_t()> random,
                  const Limits& limits)
     : self_(std::move(self)),
       copies_(std::max<std::size_t>(1, copies)),
@@ -69,7 +69,7 @@ void Replica::new_life() {
   if (left_out(Rule::new_life)) life_ = static_cast<std::int64_t>(self_.hash() & kMaxNumber) | 1;
 }
 
-void Replica::store_changes(Effects& effects) {
+void Replica::store_changes(replica::Effects& effects) {
   const bool new_rounds = stored_rounds_ != map_.rounds();
   if (added_.empty() && changed_keys_.empty() && changed_lives_.empty() && !new_rounds) return;
   Store store{++stored_, {}};
@@ -368,8 +368,8 @@ Result<bool> Replica::handle(const Term&, Peer& peer, const Got& got) {
 
 // ---- effects -----------------------------------------------------------------------------------
 
-Effects Replica::take_effects(Sending sending) {
-  Effects effects;
+replica::Effects Replica::take_effects(Sending sending) {
+  replica::Effects effects;
   store_changes(effects);
   if (sending == Sending::now) send_changes();
   std::ranges::move(effects_, std::back_inserter(effects));
@@ -411,7 +411,7 @@ void Replica::set_copies(std::size_t copies, std::vector<Term> among) {
   among_ = std::move(among);
 }
 
-void Replica::acknowledge(bool on_disk, std::int64_t& told, Effects& effects) const {
+void Replica::acknowledge(bool on_disk, std::int64_t& told, replica::Effects& effects) const {
   const DottedMap::Life& own = map_.life(life_);
   const auto last_with = [&](const Term& member) -> std::int64_t {
     if (member == self_) return on_disk ? own.saved : own.number;

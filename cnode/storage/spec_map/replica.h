@@ -16,12 +16,12 @@
 
 #include <chrono>
 #include <deque>
-#include <functional>
 #include <map>
 #include <unordered_set>
 #include <variant>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "storage/spec_map/dotted_map.h"
 #include "storage/spec_map/limits.h"
 #include "storage/spec_map/snapshot.h"
@@ -68,7 +68,7 @@ class Replica {
  public:
   // `copies`: members that have a change when it is acknowledged, this one included. `random`: any
   // 64 bits, others each time and on each member.
-  Replica(Term self, std::size_t copies, std::function<std::uint64_t()> random,
+  Replica(Term self, std::size_t copies, SharedFunction<std::uint64_t()> random,
           const replica::Limits& limits = {});
   Replica(const Replica&) = delete;
 
@@ -205,7 +205,7 @@ class Replica {
   std::optional<std::size_t> disk_copies_;
   std::optional<std::vector<Term>> among_;
   Quorum quorum_;
-  const std::function<std::uint64_t()> random_;
+  const SharedFunction<std::uint64_t()> random_;
   const replica::Limits limits_;
 
   replica::DottedMap map_;

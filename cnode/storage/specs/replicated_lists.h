@@ -22,10 +22,7 @@ class ReplicatedLists : public SharedMap, public SpecStore {
 
   ReplicatedLists(const RingView& ring, const MemberSettings& settings, const Peers& peers,
                   CurrentView& views, const ChildTables& tables, FaultListener& fault_listener,
-                  const StoreCheck& check)
-      : SharedMap(ring, settings, peers, views, check, "children", "the list of added children",
-                  default_options().list_copies),
-        SpecStore(peers, tables, fault_listener) {}
+                  const StoreCheck& check);
 
   Result<bool> start(const std::vector<replica::Row>& rows, Disk* disk, std::uint64_t seed);
 

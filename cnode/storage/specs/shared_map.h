@@ -6,7 +6,6 @@
 #pragma once
 
 #include <deque>
-#include <functional>
 #include <optional>
 #include <random>
 #include <string>
@@ -18,6 +17,7 @@
 #include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
 #include "cluster/member/store_result.h"
+#include "otp/util/shared_function.h"
 #include "storage/embedded/write_timer.h"
 #include "storage/interface/upcalls.h"
 #include "storage/spec_map/replica.h"
@@ -50,7 +50,7 @@ class SharedMap : public PeerTopic {
     std::string why;
     Instant since;
   };
-  using Then = std::function<void(ProcessContext&)>;
+  using Then = SharedFunction<void(ProcessContext&)>;
   // Gets ok when a change is acknowledged, or {error, Why}.
   using Answer = StoreAnswer;
 
@@ -87,7 +87,7 @@ class SharedMap : public PeerTopic {
   bool awaits_copy() const;
   bool lacks_source() const;  // and no copy has begun for a while
   // A lost map counts as copied only from the members for which this holds.
-  using IsSource = std::function<bool(const Term& node)>;
+  using IsSource = SharedFunction<bool(const Term& node)>;
   void limit_sources(IsSource is_source) { is_source_ = std::move(is_source); }
   void note_earlier_view() { has_had_view_ = true; }
 

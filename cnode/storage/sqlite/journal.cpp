@@ -46,7 +46,7 @@ Journal::Journal(sqlite::Connection& file)
     : file_(file), slot_bytes_(sqlite::number_of(file, "PRAGMA page_size") - kPageOverhead) {}
 
 Journal::End Journal::replay(std::string header,
-                             const std::function<void(store::Transaction)>& visit) {
+                             const SharedFunction<void(store::Transaction)>& visit) {
   constexpr const char* kDamaged = "its journal is damaged";
   End end{std::move(header)};
   std::string stream;

@@ -7,12 +7,12 @@
 // All functions of Journal throw store::DiskError.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <mutex>
 #include <set>
 #include <string>
 
+#include "otp/util/shared_function.h"
 #include "storage/sqlite/sqlite_query.h"
 
 namespace supervisorring {
@@ -29,7 +29,7 @@ class Journal {
   explicit Journal(sqlite::Connection& file);
 
   // Visits the transactions in their order. `header` is the one in the tables.
-  End replay(std::string header, const std::function<void(store::Transaction)>& visit);
+  End replay(std::string header, const SharedFunction<void(store::Transaction)>& visit);
   End append(const End&, const store::Transaction&);
   // Empties the journal. The old bytes stay in the unused slots.
   void clear() { write_slot(0, "", Continues::no); }

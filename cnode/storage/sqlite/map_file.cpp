@@ -92,8 +92,9 @@ MapFile::OrFailure<std::vector<replica::Row>> MapFile::read_all() {
   return rows;
 }
 
-void MapFile::start(std::function<void(std::int64_t)> written,
-                    std::function<void(const std::string&)> log, std::chrono::milliseconds gather) {
+void MapFile::start(SharedFunction<void(std::int64_t)> written,
+                    SharedFunction<void(const std::string&)> log,
+                    std::chrono::milliseconds gather) {
   written_ = std::move(written);
   log_ = std::move(log);
   gather_ = gather;

@@ -13,6 +13,7 @@
 #include <unordered_map>
 #include <variant>
 
+#include "otp/util/shared_function.h"
 #include "storage/specs/shared_map.h"
 #include "storage/sqlite/sqlite_query.h"
 #include "storage/sqlite/writer_thread.h"
@@ -42,8 +43,8 @@ class MapFile : public SharedMap::Disk {
   OrFailure<std::vector<replica::Row>> read_all();
   // Both run on the writing thread. `log` gets a line when writing fails and when it works again.
   // `gather`: kGather, or nothing when somebody waits for the disk.
-  void start(std::function<void(std::int64_t number)> written,
-             std::function<void(const std::string&)> log, std::chrono::milliseconds gather);
+  void start(SharedFunction<void(std::int64_t number)> written,
+             SharedFunction<void(const std::string&)> log, std::chrono::milliseconds gather);
 
   void write(std::int64_t number, std::vector<replica::Row> rows) override;
   std::string failure() const override;
@@ -61,8 +62,8 @@ class MapFile : public SharedMap::Disk {
 
   const std::string name_;
   sqlite::Connection database_;
-  std::function<void(std::int64_t)> written_;
-  std::function<void(const std::string&)> log_;
+  SharedFunction<void(std::int64_t)> written_;
+  SharedFunction<void(const std::string&)> log_;
   std::chrono::milliseconds gather_{};
   // The file has it as its application_id, a field of the header that earlier releases ignore.
   std::atomic<std::int64_t> transactions_ = 0;

@@ -19,7 +19,7 @@ void remove_with_logs(const std::string& path) {
     ::unlink((path + suffix).c_str());
 }
 
-bool write_unsynced(const std::string& path, const std::function<void(Connection&)>& fill) {
+bool write_unsynced(const std::string& path, const SharedFunction<void(Connection&)>& fill) {
   try {
     Connection file(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, path);
     file.execute("PRAGMA synchronous = OFF");
@@ -36,7 +36,7 @@ bool sync_whole_file(const std::string& path) {
 
 }  // namespace
 
-bool create_if_missing(const std::string& path, const std::function<void(Connection&)>& fill) {
+bool create_if_missing(const std::string& path, const SharedFunction<void(Connection&)>& fill) {
   // SQLite discards a log that has lost its database, but would apply it to this one.
   if (!is_absent(path) || !is_absent(path + "-wal") || !is_absent(path + "-journal")) return false;
 

@@ -1,9 +1,9 @@
 // Creates a database with one sync. SQLite's own way takes seven, for which a new member waits.
 #pragma once
 
-#include <functional>
 #include <string>
 
+#include "otp/util/shared_function.h"
 #include "storage/sqlite/sqlite_query.h"
 
 namespace supervisorring::sqlite {
@@ -13,6 +13,6 @@ namespace supervisorring::sqlite {
 //
 // Returns false if the database or a log of it exists, or after an error. Opening it in the usual
 // way then names the cause.
-bool create_if_missing(const std::string& path, const std::function<void(Connection&)>& fill);
+bool create_if_missing(const std::string& path, const SharedFunction<void(Connection&)>& fill);
 
 }  // namespace supervisorring::sqlite

@@ -18,7 +18,7 @@ void check_call(bool has_succeeded, const std::string& path) {
 
 // The copy is synced as it grows, since one sync of it all would keep `busy` from running.
 void write_compact_copy(Connection& file, const std::string& path,
-                        const std::function<void()>& busy) {
+                        const SharedFunction<void()>& busy) {
   constexpr int kStepsPerCall = 100;
   constexpr std::chrono::milliseconds kBetweenSyncs{100};
   const FileDescriptor copy(::open(path.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
@@ -40,7 +40,7 @@ void write_compact_copy(Connection& file, const std::string& path,
 
 bool can_shrink(Connection& file) { return number_of(file, "PRAGMA auto_vacuum") != 0; }
 
-void rewrite_to_shrink(Connection file, const std::function<void()>& busy) {
+void rewrite_to_shrink(Connection file, const SharedFunction<void()>& busy) {
   const std::string path = sqlite3_db_filename(file.get(), "main"), copy = path + ".new";
   const FileDescriptor directory(
       ::open(std::filesystem::path(path).parent_path().c_str(), O_RDONLY | O_CLOEXEC));

@@ -8,8 +8,7 @@
 // They throw store::DiskError.
 #pragma once
 
-#include <functional>
-
+#include "otp/util/shared_function.h"
 #include "storage/sqlite/sqlite_query.h"
 
 namespace supervisorring::sqlite {
@@ -19,7 +18,7 @@ bool can_shrink(Connection&);
 // Closes the database and atomically replaces it by a compact copy that can shrink. After an error
 // the data is as before. `busy` is called several times a second.
 // REQUIRES: there is no other connection.
-void rewrite_to_shrink(Connection, const std::function<void()>& busy);
+void rewrite_to_shrink(Connection, const SharedFunction<void()>& busy);
 
 // Cuts up to so many free pages off the database. Returns false if more can be cut.
 bool release_free_pages(Connection&, std::size_t most);

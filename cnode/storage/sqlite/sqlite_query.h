@@ -6,13 +6,13 @@
 #include <sqlite3.h>
 #include <sys/stat.h>
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <unordered_map>
 
 #include "otp/util/file_descriptor.h"
+#include "otp/util/shared_function.h"
 #include "storage/embedded/disk.h"
 #include "storage/sqlite/sqlite_buffered_log.h"
 
@@ -161,7 +161,7 @@ inline std::size_t number_of(Connection& file, const char* sql) {
 // While it exists, statements call the function, if there is one, after every so many steps.
 class Progress {
  public:
-  Progress(Connection& file, int steps, std::function<void()> call)
+  Progress(Connection& file, int steps, SharedFunction<void()> call)
       : file_(file), call_(std::move(call)) {
     const auto report = [](void* self) {
       static_cast<Progress*>(self)->call_();
@@ -175,7 +175,7 @@ class Progress {
 
  private:
   Connection& file_;
-  const std::function<void()> call_;
+  const SharedFunction<void()> call_;
 };
 
 // Makes commits durable and returns the file's version, which is 0 for a new one. A file of a later

@@ -89,7 +89,7 @@ void check_tables(sqlite::Connection& file) {
 }
 
 // No checksum shows that a damaged page hides a key, whose child would then start from nothing.
-void check_index(sqlite::Connection& file, const std::function<void()>& busy) {
+void check_index(sqlite::Connection& file, const SharedFunction<void()>& busy) {
   constexpr int kStepsPerCall = 20'000;
   const sqlite::Progress progress(file, kStepsPerCall, busy);
   Query same(file,
@@ -235,7 +235,7 @@ class SpoolFile final : public store::Spool {
 // ---- opening ---------------------------------------------------------------------------------
 
 StateFile::StateFile(const std::string& directory, store::CopyState if_new,
-                     const std::function<void()>& busy)
+                     const SharedFunction<void()>& busy)
     : directory_(directory), path_(directory + "/" + kName) {
   std::error_code ignored;
   const bool was_killed = std::filesystem::exists(path_ + "-wal", ignored);
@@ -275,7 +275,7 @@ void StateFile::connect(store::CopyState if_new) {
 }
 
 // It closes both connections.
-void StateFile::make_shrinkable(const std::function<void()>& busy) {
+void StateFile::make_shrinkable(const SharedFunction<void()>& busy) {
   reader_.reset();
   sqlite::leave_alone_on_close(file_->get(), false);
   file_->set_subject(about_states(path_, "cannot be copied"));
@@ -449,7 +449,7 @@ bool StateFile::is_in_journal(const store::DueRow& row, std::int64_t rowid) {
 // Each transaction moves some entries to the new tables, and the last one drops the old tables. So
 // a migration that was killed goes on at the next start, and it needs little extra space.
 
-void StateFile::migrate(const std::function<void()>& busy) {
+void StateFile::migrate(const SharedFunction<void()>& busy) {
   StateWriter writer(*file_, journal_, header());
   store::Table table(*this, {});
   std::size_t bytes = kLeastMigrated;

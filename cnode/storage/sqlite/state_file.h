@@ -20,12 +20,12 @@
 
 #include <atomic>
 #include <chrono>
-#include <functional>
 #include <future>
 #include <memory>
 #include <optional>
 #include <string>
 
+#include "otp/util/shared_function.h"
 #include "storage/embedded/rows.h"
 #include "storage/sqlite/journal.h"
 #include "storage/sqlite/sqlite_query.h"
@@ -59,12 +59,12 @@ class StateFile final : public store::Disk {
   static constexpr const char* kName = "states.db";
   // While a file of this name exists, the database is not to be used.
   static constexpr const char* kCondemnedName = "states.db.condemned";
-  using Written = std::function<void(std::optional<store::DiskError>)>;
+  using Written = SharedFunction<void(std::optional<store::DiskError>)>;
 
   // A missing file is created with that copy state. An older one is migrated. `busy` is called
   // several times a second while the file is migrated or checked. Throws store::DiskError.
   StateFile(const std::string& directory, store::CopyState if_new,
-            const std::function<void()>& busy);
+            const SharedFunction<void()>& busy);
   StateFile(const StateFile&) = delete;
   StateFile& operator=(const StateFile&) = delete;
   ~StateFile() override;
@@ -91,11 +91,11 @@ class StateFile final : public store::Disk {
 
  private:
   void connect(store::CopyState if_new);
-  void make_shrinkable(const std::function<void()>& busy);
+  void make_shrinkable(const SharedFunction<void()>& busy);
   store::Key checked_key(const sqlite::Query&) const;
   store::Row row_of(const sqlite::Query&) const;
   bool is_in_journal(const store::DueRow&, std::int64_t rowid);
-  void migrate(const std::function<void()>& busy);
+  void migrate(const SharedFunction<void()>& busy);
 
   const std::string directory_, path_;
   std::optional<sqlite::Connection> file_, reader_;

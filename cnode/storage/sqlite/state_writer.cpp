@@ -98,7 +98,7 @@ void StateWriter::raise_version_for(const store::Transaction& transaction) {
     file_.execute("PRAGMA user_version = 5");
 }
 
-void StateWriter::replace_long_keys(const std::function<void()>& busy) {
+void StateWriter::replace_long_keys(const SharedFunction<void()>& busy) {
   constexpr int kStepsPerCall = 2'000;
   const sqlite::Progress progress(file_, kStepsPerCall, busy);
   std::set<store::Key> keys;
@@ -165,7 +165,7 @@ bool StateWriter::suits_journal(const store::Transaction& transaction) const {
 }
 
 std::optional<store::DiskError> StateWriter::update_tables(const store::Transaction& transaction,
-                                                           const std::function<void()>& also) {
+                                                           const SharedFunction<void()>& also) {
   auto error = sqlite::transact(file_, [&] {
     for (const auto& [position, row] : index_.content().by_position) put(*row);
     for (const auto& [id, row] : index_.content().side_rows) put(row);

@@ -17,9 +17,9 @@
 #pragma once
 
 #include <chrono>
-#include <functional>
 #include <optional>
 
+#include "otp/util/shared_function.h"
 #include "storage/sqlite/journal.h"
 #include "storage/sqlite/writer_thread.h"
 
@@ -30,7 +30,7 @@ std::uint64_t checksum_of_place(const store::Key&, store::Position);
 
 class StateWriter {
  public:
-  using Written = std::function<void(std::optional<store::DiskError>)>;
+  using Written = SharedFunction<void(std::optional<store::DiskError>)>;
 
   // Reads the journal into the index. `header` is the one in the tables. Throws store::DiskError.
   StateWriter(sqlite::Connection&, JournalIndex&, std::string header);
@@ -41,7 +41,7 @@ class StateWriter {
   void write_to_tables(const store::Transaction&);
   // Migrates the side rows of version 4 that need an alias, in one transaction. Call it before
   // start(). Throws store::DiskError.
-  void replace_long_keys(const std::function<void()>& busy);
+  void replace_long_keys(const SharedFunction<void()>& busy);
   // The files may have deleted states from before this start. Call it before start().
   void request_purge() { needs_purge_ = true; }
   // The first commit to a log takes two more syncs. This has an empty one take them, while a new
@@ -59,7 +59,7 @@ class StateWriter {
   std::optional<store::DiskError> commit(store::Transaction);
   bool suits_journal(const store::Transaction&) const;
   std::optional<store::DiskError> update_tables(const store::Transaction&,
-                                                const std::function<void()>& also = {});
+                                                const SharedFunction<void()>& also = {});
   void put(const store::Row&);
   void put(const store::StoredSideRow&);
   void raise_version_for(const store::Transaction&);

@@ -17,7 +17,7 @@ WriterThread::~WriterThread() {
   if (thread_.joinable()) thread_.join();
 }
 
-void WriterThread::post(std::function<void()> job, Duration delay) {
+void WriterThread::post(SharedFunction<void()> job, Duration delay) {
   {
     const std::lock_guard lock(mutex_);
     if (ends_) return;
@@ -27,7 +27,7 @@ void WriterThread::post(std::function<void()> job, Duration delay) {
   wake_.notify_one();
 }
 
-void WriterThread::set_alarm(std::chrono::steady_clock::time_point at, std::function<void()> job) {
+void WriterThread::set_alarm(std::chrono::steady_clock::time_point at, SharedFunction<void()> job) {
   alarm_at_ = at;
   alarm_ = std::move(job);
 }

@@ -5,10 +5,10 @@
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
-#include <functional>
 #include <mutex>
 #include <thread>
 
+#include "otp/util/shared_function.h"
 #include "supervisorring/time.h"
 
 namespace supervisorring {
@@ -23,16 +23,16 @@ class WriterThread {
 
   void start();
   // The delay begins when the job before has ended. Any thread may call it.
-  void post(std::function<void()> job, Duration delay = {});
+  void post(SharedFunction<void()> job, Duration delay = {});
   // Runs the job at that time, or between the next two others. It replaces an alarm that has not
   // run, and the destructor drops it. Only a job may call it once the thread has started.
-  void set_alarm(std::chrono::steady_clock::time_point at, std::function<void()> job);
+  void set_alarm(std::chrono::steady_clock::time_point at, SharedFunction<void()> job);
   // Skips the delays of the jobs so far, and returns when they have run, or after 30 s.
   void flush();
 
  private:
   struct Job {
-    std::function<void()> run;
+    SharedFunction<void()> run;
     Duration delay;
   };
   void run();
@@ -42,7 +42,7 @@ class WriterThread {
   std::uint64_t posted_ = 0, awaited_ = 0, done_ = 0;
   bool ends_ = false;
   std::condition_variable wake_, progress_;
-  std::function<void()> alarm_;
+  SharedFunction<void()> alarm_;
   std::chrono::steady_clock::time_point alarm_at_;
   std::thread thread_;
 };

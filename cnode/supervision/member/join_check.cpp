@@ -9,7 +9,7 @@ constexpr std::size_t kMaxNamed = 5;  // classes named in one line; the rest is 
 }
 
 std::string without_class(const std::vector<ChildSpec>& children,
-                          const std::function<bool(const ChildSpec&)>& can_start) {
+                          const SharedFunction<bool(const ChildSpec&)>& can_start) {
   std::string named;
   std::size_t missing = 0;
   std::unordered_set<Term> seen;
@@ -31,8 +31,8 @@ Share share_of(const Shortfall& known) {
 }
 
 Result<bool> check_join(const std::vector<RemoteSupervisor>& supervisors,
-                        const std::function<bool(const Term& name)>& defined_here,
-                        const std::function<bool(const ChildSpec&)>& can_start) {
+                        const SharedFunction<bool(const Term& name)>& defined_here,
+                        const SharedFunction<bool(const ChildSpec&)>& can_start) {
   for (const RemoteSupervisor& sup : supervisors) {
     if (!sup.refused.empty()) return Error{sup.refused};
     if (!sup.owned_here) continue;

@@ -9,10 +9,10 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <vector>
 
 #include "otp/supervisor/child_spec.h"
+#include "otp/util/shared_function.h"
 #include "supervisorring/result.h"
 
 namespace supervisorring {
@@ -48,12 +48,12 @@ Share share_of(const Shortfall&);
 
 // The classes of the children that this node cannot start; empty: it can start all.
 std::string without_class(const std::vector<ChildSpec>& children,
-                          const std::function<bool(const ChildSpec&)>& can_start);
+                          const SharedFunction<bool(const ChildSpec&)>& can_start);
 
 // ok(true), or one line that names what this node cannot run.
 Result<bool> check_join(const std::vector<RemoteSupervisor>& supervisors,
-                        const std::function<bool(const Term& name)>& defined_here,
-                        const std::function<bool(const ChildSpec&)>& can_start);
+                        const SharedFunction<bool(const Term& name)>& defined_here,
+                        const SharedFunction<bool(const ChildSpec&)>& can_start);
 
 // The specs in a legacy child manager's state (sys:get_state of <Sup>.ChildManager): sup_ref and
 // child_specs.

@@ -35,7 +35,7 @@ class Serverrings::Keeper final : public Process {
     start_later(context, static_cast<std::size_t>(pid - pids_.begin()));
   }
 
-  void stop(ProcessContext& context, std::function<void(ProcessContext&)> then) {
+  void stop(ProcessContext& context, SharedFunction<void(ProcessContext&)> then) {
     stopping_ = true;
     std::vector<Term> living;
     std::ranges::copy_if(pids_, std::back_inserter(living),
@@ -93,11 +93,11 @@ void Serverrings::add_to(Node& node) {
   });
 }
 
-void Serverrings::status(ProcessContext& context, std::function<void(Term)> then) const {
+void Serverrings::status(ProcessContext& context, SharedFunction<void(Term)> then) const {
   struct Answers {
     std::vector<Term> of;
     std::size_t open;
-    std::function<void(Term)> then;
+    SharedFunction<void(Term)> then;
   };
   if (members_.empty()) return then({});
   const auto answers = std::make_shared<Answers>(std::vector<Term>(members_.size()),
@@ -110,7 +110,7 @@ void Serverrings::status(ProcessContext& context, std::function<void(Term)> then
                  });
 }
 
-void Serverrings::stop(ProcessContext& context, std::function<void(ProcessContext&)> then) {
+void Serverrings::stop(ProcessContext& context, SharedFunction<void(ProcessContext&)> then) {
   if (!keeper_.is_pid()) return then(context);
   context.run_in(keeper_, [this, asker = context.self(),
                            then = std::move(then)](ProcessContext& own) {

@@ -4,10 +4,10 @@
 // it again a second after it has failed.
 #pragma once
 
-#include <functional>
 #include <vector>
 
 #include "otp/node/node.h"
+#include "otp/util/shared_function.h"
 #include "supervisorring/worker.h"
 #include "worker/child/native_process.h"
 
@@ -20,9 +20,9 @@ class Serverrings {
   void add_to(Node&);
 
   // [{Name, RingMember::status() | busy}]. Who has not answered within a second is busy.
-  void status(ProcessContext&, std::function<void(Term)> then) const;
+  void status(ProcessContext&, SharedFunction<void(Term)> then) const;
   // Ends all for good. They tell the others what those do not know yet.
-  void stop(ProcessContext&, std::function<void(ProcessContext&)> then);
+  void stop(ProcessContext&, SharedFunction<void(ProcessContext&)> then);
 
  private:
   class Keeper;

@@ -164,7 +164,7 @@ void Supervision::ring_changed(ProcessContext& context) {
 }
 
 void Supervision::may_join(ProcessContext& context, std::vector<Term> members,
-                           std::function<void(ProcessContext&, Result<bool>)> then) {
+                           SharedFunction<void(ProcessContext&, Result<bool>)> then) {
   context.call(kPeerName, tuple(atom("may_join"), Term::list(std::move(members))),
                CallOptions{std::chrono::seconds(30)},
                [then = std::move(then)](ProcessContext& later, CallResult answer) {
@@ -179,7 +179,7 @@ void Supervision::may_join(ProcessContext& context, std::vector<Term> members,
 }
 
 void Supervision::prepare_leave(ProcessContext& context,
-                                std::function<void(ProcessContext&)> then) {
+                                SharedFunction<void(ProcessContext&)> then) {
   state_->move_rate.limit(std::nullopt, context.time().now);
   ring_changed(context);
   // SuperSup minds the leave timeout. A second one here could overtake its report of dropped state.

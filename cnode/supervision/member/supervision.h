@@ -5,11 +5,11 @@
 // now and then afterwards, and prepare_leave() when the node leaves.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <vector>
 
 #include "otp/node/node.h"
+#include "otp/util/shared_function.h"
 #include "storage/postgres/database.h"
 #include "supervision/member/process_factory.h"
 #include "supervision/member/top_sup.h"
@@ -37,8 +37,8 @@ class Supervision final : public ProcessFactory {
 
   void ring_changed(ProcessContext&);
   void may_join(ProcessContext&, std::vector<Term> members,
-                std::function<void(ProcessContext&, Result<bool>)> then);
-  void prepare_leave(ProcessContext&, std::function<void(ProcessContext&)> then);
+                SharedFunction<void(ProcessContext&, Result<bool>)> then);
+  void prepare_leave(ProcessContext&, SharedFunction<void(ProcessContext&)> then);
 
   // While a child runs here, the ring's hash format must not change.
   bool any_child_runs() const;

@@ -5,7 +5,6 @@
 // is to leave the ring, which hands over the other children, and to end.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -15,6 +14,7 @@
 #include "otp/node/post_box.h"
 #include "otp/node/process.h"
 #include "otp/supervisor/intensity.h"
+#include "otp/util/shared_function.h"
 #include "placement/owners/supervisors.h"
 #include "supervision/member/process_factory.h"
 
@@ -38,7 +38,7 @@ struct TopSupHandle {
 
 class TopSup : public Process {
  public:
-  using GiveUp = std::function<void(ProcessContext&, const std::string& why)>;  // once
+  using GiveUp = SharedFunction<void(ProcessContext&, const std::string& why)>;  // once
   // Without `intensity`, what has ended stays down until other members run it (join_guard.h).
   TopSup(const RingView&, const Supervisors&, ProcessFactory&, TopSupHandle&,
          std::optional<TopIntensity> intensity, GiveUp give_up);

@@ -11,11 +11,11 @@
 // is then {again, Value} if a predecessor may have changed a child for it.
 #pragma once
 
-#include <functional>
 #include <memory>
 
 #include "cluster/gossip/membership.h"
 #include "otp/node/node.h"
+#include "otp/util/shared_function.h"
 #include "supervision/member/supervision.h"
 #include "supervision/port/beam.h"
 #include "supervision/port/worker_processes.h"
@@ -24,7 +24,7 @@ namespace supervisorring {
 
 class PortSupervision {
  public:
-  using Leave = std::function<void(ProcessContext&, bool forget)>;
+  using Leave = SharedFunction<void(ProcessContext&, bool forget)>;
   // Before the node starts. The arguments outlive this object and the node's processes.
   PortSupervision(Node&, Supervision&, std::shared_ptr<const PortAttach> attach, Leave leave);
 

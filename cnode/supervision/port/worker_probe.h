@@ -2,12 +2,12 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "cluster/member/resources.h"
+#include "otp/util/shared_function.h"
 #include "worker/child/fault.h"
 
 namespace supervisorring {
@@ -28,9 +28,9 @@ class WorkerProbe {
   virtual std::string record_name() const = 0;
   virtual WorkerMemory memory() const = 0;
   // Logs the fault that the ended process has recorded, and then passes it on.
-  using Examined = std::function<void(ProcessContext&, const std::optional<CodeFault>&)>;
+  using Examined = SharedFunction<void(ProcessContext&, const std::optional<CodeFault>&)>;
   virtual void examine(ProcessContext&, Examined) = 0;
 };
-using MakeWorkerProbe = std::function<std::unique_ptr<WorkerProbe>(std::int64_t os_pid)>;
+using MakeWorkerProbe = SharedFunction<std::unique_ptr<WorkerProbe>(std::int64_t os_pid)>;
 
 }  // namespace supervisorring

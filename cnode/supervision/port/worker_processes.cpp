@@ -246,7 +246,7 @@ void WorkerProcesses::handle_end(ProcessContext& context, Group& gone, Phase bef
 
 // A stub may end before its turn, but then its work is dropped with it.
 void WorkerProcesses::lose_children(ProcessContext& context, Group& group,
-                                    const std::function<Term(const Term&)>& reason_of) {
+                                    const SharedFunction<Term(const Term&)>& reason_of) {
   for (const auto& [pid, stub] : group.stubs)
     context.run_in(pid, [stub = stub, reason = reason_of(pid)](ProcessContext& own) {
       stub->lose(own, reason);

@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "otp/node/node.h"
+#include "otp/util/shared_function.h"
 #include "placement/owners/child_faults.h"
 #include "supervision/port/worker_probe.h"
 #include "worker/child/native_process.h"
@@ -111,7 +112,7 @@ class WorkerProcesses final : public RemoteWorkers {
   void handle_news(ProcessContext&, Group&, const Term& news);
   void handle_event(ProcessContext&, Group&, const Term& pid, const Term& event);
   void blame(ProcessContext&, Group&, const CodeFault&);
-  void lose_children(ProcessContext&, Group&, const std::function<Term(const Term&)>& reason_of);
+  void lose_children(ProcessContext&, Group&, const SharedFunction<Term(const Term&)>& reason_of);
 
   bool must_end_runaway(const Group&, Instant now) const;
   void replace(ProcessContext&, Group&);

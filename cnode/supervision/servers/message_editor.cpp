@@ -132,7 +132,7 @@ bool MessageEditor::awaits_start(const Term& id) const {
 }
 
 void MessageEditor::write(ProcessContext& context, const Term& id,
-                          std::function<bool()> is_starting, ProcessWork then) {
+                          SharedFunction<bool()> is_starting, ProcessWork then) {
   detail::require(awaits_start(id), "an edit is written in place of a start");
   const EditPtr edit = edits_.at(id);
   edit->phase = Edit::Phase::writing;

@@ -9,6 +9,7 @@
 #include <memory>
 #include <unordered_map>
 
+#include "otp/util/shared_function.h"
 #include "placement/owners/supervisors.h"
 #include "storage/interface/store.h"
 #include "worker/server/table_request.h"
@@ -30,7 +31,7 @@ class MessageEditor {
 
   bool awaits_start(const Term& id) const;
   // Writes the change while `is_starting` holds, and then calls `then`. It follows awaits_start().
-  void write(ProcessContext&, const Term& id, std::function<bool()> is_starting, ProcessWork then);
+  void write(ProcessContext&, const Term& id, SharedFunction<bool()> is_starting, ProcessWork then);
 
  private:
   struct Edit {

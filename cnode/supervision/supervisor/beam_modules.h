@@ -4,12 +4,12 @@
 // most one open question about a module, and its answer holds until the members change.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <unordered_map>
 #include <vector>
 
 #include "cluster/member/peers.h"
+#include "otp/util/shared_function.h"
 #include "placement/owners/supervisors.h"
 
 namespace supervisorring {
@@ -35,7 +35,7 @@ class BeamModules {
   void ask_about(ProcessContext&, const ChildSpec&);
   void ask_again(ProcessContext&);
   // `then` gets false if no BEAM runs the module of the servers on demand.
-  using Found = std::function<void(ProcessContext&, bool may_run_it)>;
+  using Found = SharedFunction<void(ProcessContext&, bool may_run_it)>;
   void find_server_module(ProcessContext&, const Found& then);
 
  private:

@@ -8,10 +8,10 @@
 // children have the flags, the specs and the module as their arguments.
 #pragma once
 
-#include <functional>
 #include <map>
 
 #include "cluster/member/peers.h"
+#include "otp/util/shared_function.h"
 #include "placement/owners/supervisors.h"
 
 namespace supervisorring {
@@ -19,7 +19,7 @@ namespace supervisorring {
 class DefinitionReader {
  public:
   // Is called when `beams->current()` of the supervisor has changed to that of `source`.
-  using Changed = std::function<void(ProcessContext&, const Term& source)>;
+  using Changed = SharedFunction<void(ProcessContext&, const Term& source)>;
 
   // REQUIRES: the supervisor has a RemoteDefinition.
   DefinitionReader(const Peers& peers, SupervisorState& sup, Changed changed)
@@ -32,7 +32,7 @@ class DefinitionReader {
  private:
   using Origin = BeamDefinitions::Origin;
   using Answer = Result<BeamDefinitions::Shared>;  // It is null if a legacy member is busy.
-  using Then = std::function<void(ProcessContext&, const Answer&)>;
+  using Then = SharedFunction<void(ProcessContext&, const Answer&)>;
   struct Source {
     Term monitor = {};  // of its global supervisor. It also tells one question from the next.
     bool is_asked = false;

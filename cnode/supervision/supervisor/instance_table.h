@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <unordered_map>
@@ -14,6 +13,7 @@
 
 #include "cluster/crdt/broken_invariant.h"
 #include "otp/supervisor/supervisor.h"
+#include "otp/util/shared_function.h"
 #include "placement/handoff/protocol.h"
 #include "storage/interface/store.h"
 #include "worker/child/native_process.h"
@@ -28,7 +28,7 @@ struct Candidacy {
   bool is_from_beam = false;
   bool awaits_state = false;  // a C++ one that is held until its commit
   // It runs when the start has ended, and gets the reason of a failure.
-  std::function<void(ProcessContext&, const std::optional<Term>& failure)> on_start;
+  SharedFunction<void(ProcessContext&, const std::optional<Term>& failure)> on_start;
   bool has_suspended_setup = false;
   bool found_no_state = false;  // in the store
 

@@ -9,9 +9,9 @@
 //   - It does not start while the code of the child's last instance is still running.
 #pragma once
 
-#include <functional>
 #include <optional>
 
+#include "otp/util/shared_function.h"
 #include "supervision/servers/message_editor.h"
 #include "supervision/supervisor/local_parts.h"
 #include "supervision/supervisor/takeovers.h"
@@ -35,7 +35,7 @@ class LocalStarts {
 
   // `then` gets what a C++ instance is to begin with, or the reason why it cannot start.
   using Release = child_event::Release;
-  using Restored = std::function<void(ProcessContext&, const OrReason<Release>&)>;
+  using Restored = SharedFunction<void(ProcessContext&, const OrReason<Release>&)>;
   void restore(ProcessContext&, const Term& id, Role, const Restored& then);
 
  private:

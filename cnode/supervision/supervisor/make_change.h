@@ -7,14 +7,15 @@
 #pragma once
 
 #include "otp/node/node.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
 using ApiResult = std::variant<Term, RpcError>;
 // It is called once, in the caller's process.
-using ApiAnswer = std::function<void(ProcessContext&, ApiResult)>;
+using ApiAnswer = SharedFunction<void(ProcessContext&, ApiResult)>;
 using Change =
-    std::function<void(ProcessContext&, const std::vector<Term>& arguments, ApiAnswer then)>;
+    SharedFunction<void(ProcessContext&, const std::vector<Term>& arguments, ApiAnswer then)>;
 
 // The function of the API that has `change` make it, and make it again as long as the member that
 // was to do it is gone. `name`: start_child, terminate_child, delete_child or restart_child.

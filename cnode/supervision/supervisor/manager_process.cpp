@@ -441,7 +441,7 @@ void ManagerProcess::flush(ProcessContext& context) {
 }
 
 void ManagerProcess::in_local(ProcessContext& context,
-                              std::function<void(LocalSup&, ProcessContext&)> what) {
+                              SharedFunction<void(LocalSup&, ProcessContext&)> what) {
   if (!commands_.empty()) flush(context);
   sup_->local_box.put(context, [sup = sup_, what = std::move(what)](ProcessContext& ctx) {
     what(*sup->local_process, ctx);

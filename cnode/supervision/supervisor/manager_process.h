@@ -13,6 +13,7 @@
 #include "cluster/member/requests.h"
 #include "cluster/member/settings.h"
 #include "otp/node/process.h"
+#include "otp/util/shared_function.h"
 #include "placement/legacy/exec_forwarder.h"
 #include "placement/legacy/legacy_closures.h"
 #include "placement/legacy/older_members.h"
@@ -100,7 +101,7 @@ class ManagerProcess : public Process {
   void pinned(const MgrPinned&);
   void start(ProcessContext&, std::vector<MgrStart>);
   void stop(ProcessContext&, const Term& id);
-  void in_local(ProcessContext&, std::function<void(LocalSup&, ProcessContext&)>);
+  void in_local(ProcessContext&, SharedFunction<void(LocalSup&, ProcessContext&)>);
   void set_timer(ProcessContext&);
   void tell_up(ProcessContext&);
 

@@ -1,7 +1,6 @@
 // OpenCalls: makes the calls to a local Supervisor, and passes its answers on to those who wait.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <unordered_map>
 #include <variant>
@@ -9,6 +8,7 @@
 
 #include "cluster/member/store_result.h"
 #include "otp/util/overloaded.h"
+#include "otp/util/shared_function.h"
 #include "placement/owners/supervisors.h"
 
 namespace supervisorring {
@@ -30,7 +30,7 @@ struct Manager {
 };
 // It also needs to know how the start has failed.
 struct Activator {
-  std::function<void(ProcessContext&, const SupReply&)> then;
+  SharedFunction<void(ProcessContext&, const SupReply&)> then;
 };
 
 }  // namespace asked_by

@@ -5,11 +5,11 @@
 #pragma once
 
 #include <algorithm>
-#include <functional>
 #include <optional>
 #include <unordered_set>
 
 #include "cluster/gossip/membership.h"
+#include "otp/util/shared_function.h"
 #include "supervision/supervisor/local_parts.h"
 
 namespace supervisorring {
@@ -17,7 +17,7 @@ namespace supervisorring {
 class StateCarriers {
  public:
   // It gets nullopt if nobody could tell.
-  using Found = std::function<void(ProcessContext&, std::optional<bool> exists)>;
+  using Found = SharedFunction<void(ProcessContext&, std::optional<bool> exists)>;
 
   explicit StateCarriers(const SupParts& parts) : parts_(parts) {}
 

@@ -6,10 +6,10 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "supervision/supervisor/beam_modules.h"
 #include "supervision/supervisor/start_failure.h"
 
@@ -17,7 +17,7 @@ namespace supervisorring {
 
 class Takeovers {
  public:
-  using Record = std::function<void(ProcessContext&, const Term&)>;
+  using Record = SharedFunction<void(ProcessContext&, const Term&)>;
 
   Takeovers(BeamModules& modules, const SupervisorState& sup) : modules_(modules), sup_(sup) {}
 

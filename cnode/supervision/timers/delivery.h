@@ -17,12 +17,12 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "supervision/timers/activation_guard.h"
 #include "supervision/timers/sender_cache.h"
 #include "supervision/timers/server_access.h"
@@ -38,7 +38,7 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
     changed,
     lost,  // The instance that has the queue does not answer.
   };
-  using Done = std::function<void(ProcessContext&, End)>;
+  using Done = SharedFunction<void(ProcessContext&, End)>;
   struct Parts {
     ServerAccess& access;
     TargetWindows& windows;
@@ -47,7 +47,7 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
     ActivationGuard& guard;
     const ClockHistory& history;
     // It gets the node of the dead letter's server, and the metadata of the telemetry event.
-    std::function<void(ProcessContext&, const Term& node, const Term& details)> buried;
+    SharedFunction<void(ProcessContext&, const Term& node, const Term& details)> buried;
   };
   enum class Mandate : std::uint8_t {
     current,
@@ -56,7 +56,7 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   };
 
   Delivery(const Parts& parts, Term server, Term pid, DueQueue queue,
-           std::function<Mandate()> mandate, Done done)
+           SharedFunction<Mandate()> mandate, Done done)
       : parts_(parts),
         access_(parts.access),
         server_(std::move(server)),
@@ -116,7 +116,7 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   End end_ = End::changed;
 
  private:
-  const std::function<Mandate()> mandate_;
+  const SharedFunction<Mandate()> mandate_;
   const Done done_;
 };
 

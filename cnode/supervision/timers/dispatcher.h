@@ -18,7 +18,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -29,6 +28,7 @@
 
 #include "cluster/member/peer_topic.h"
 #include "otp/util/ordered_table.h"
+#include "otp/util/shared_function.h"
 #include "placement/membership/view_driver.h"
 #include "supervision/timers/delivery.h"
 #include "supervision/timers/due_audit.h"
@@ -50,7 +50,7 @@ class Dispatcher final : public PeerTopic {
   // A restore begins or ends. The deliveries that are under way carry old states.
   void abandon_deliveries(ProcessContext&);
   // No delivery begins while the function returns true. Those under way go on.
-  void set_bar(std::function<bool(Instant)> is_barred) { is_barred_ = std::move(is_barred); }
+  void set_bar(SharedFunction<bool(Instant)> is_barred) { is_barred_ = std::move(is_barred); }
   bool has_deliveries() const;
 
   // No new delivery of the server's rows begins until release(), or until that time.
@@ -141,7 +141,7 @@ class Dispatcher final : public PeerTopic {
   bool takes_newest_ = false;
   std::optional<Term> pid_;
   bool is_nudged_ = false;
-  std::function<bool(Instant)> is_barred_ = [](Instant) { return false; };
+  SharedFunction<bool(Instant)> is_barred_ = [](Instant) { return false; };
   std::uint64_t pauses_ = 0;
   std::optional<std::pair<Instant, Term>> timer_;
   Instant scan_at_{};

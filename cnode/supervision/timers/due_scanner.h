@@ -9,10 +9,10 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <utility>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "storage/interface/store.h"
 #include "worker/server/message_rows.h"
 #include "worker/server/wall_time.h"
@@ -37,7 +37,7 @@ inline store::DueTime due_time(WallMs time) {
 class DueScanner {
  public:
   // It is called in any process, with each page that is not empty.
-  using Found = std::function<void(ProcessContext&, const std::vector<Store::Due>&)>;
+  using Found = SharedFunction<void(ProcessContext&, const std::vector<Store::Due>&)>;
   DueScanner(Store& store, Found found) : store_(store), found_(std::move(found)) {}
 
   // Looks whether the store has any row with a due time.
@@ -55,7 +55,7 @@ class DueScanner {
     Instant next_at = {};
     bool is_reading = false, rewinds = true;
   };
-  using Page = std::function<void(ProcessContext&, const std::vector<Store::Due>&, bool is_last)>;
+  using Page = SharedFunction<void(ProcessContext&, const std::vector<Store::Due>&, bool is_last)>;
 
   void read(ProcessContext&, Cursor&, WallMs until, std::size_t rows, Page then);
   void probe(ProcessContext&, const store::DueRow& after, WallMs until);

@@ -6,11 +6,11 @@
 
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <utility>
 
 #include "otp/util/ordered_table.h"
+#include "otp/util/shared_function.h"
 #include "supervision/timers/server_access.h"
 
 namespace supervisorring {
@@ -18,14 +18,14 @@ namespace supervisorring {
 class SenderCache {
  public:
   // It gives the sender's messages, and no other rows.
-  using Read = std::function<void(ProcessContext&, const Term& sender, ServerAccess::Rows)>;
+  using Read = SharedFunction<void(ProcessContext&, const Term& sender, ServerAccess::Rows)>;
   explicit SenderCache(Read read) : read_(std::move(read)) {}
 
   struct Receipt {
     Term sender, target, origin;
     std::int64_t counter = 0;
   };
-  using Then = std::function<void(ProcessContext&, bool is_needed)>;
+  using Then = SharedFunction<void(ProcessContext&, bool is_needed)>;
   // The answer comes from a read that began at most kMaxAge ago. If that has failed, the receipt is
   // needed. REQUIRES: all checks are made in one process.
   void check(ProcessContext&, const Receipt&, const Then&);

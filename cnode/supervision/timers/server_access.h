@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -12,6 +11,7 @@
 #include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
 #include "otp/term/reason_text.h"
+#include "otp/util/shared_function.h"
 #include "placement/owners/supervisors.h"
 #include "storage/interface/store.h"
 #include "worker/server/table_request.h"
@@ -43,8 +43,8 @@ inline std::string server_text(const Term& server) {
 
 class ServerAccess {
  public:
-  using Then = std::function<void(ProcessContext&, const ServerAnswer&)>;
-  using Rows = std::function<void(ProcessContext&, const Result<std::vector<MessageRow>>&)>;
+  using Then = SharedFunction<void(ProcessContext&, const ServerAnswer&)>;
+  using Rows = SharedFunction<void(ProcessContext&, const Result<std::vector<MessageRow>>&)>;
 
   ServerAccess(const MemberSettings& settings, const Peers& peers, const CurrentView& views,
                const Supervisors& supervisors, OwnerResolver& resolver, Store& store)

@@ -141,7 +141,7 @@ void Suspects::grant(ProcessContext& context) {
 }
 
 void Suspects::give_up(ProcessContext& context,
-                       const std::function<bool(const Awaited&)>& is_chosen) {
+                       const SharedFunction<bool(const Awaited&)>& is_chosen) {
   std::erase_if(awaited_, [&](const auto& each) {
     if (!is_chosen(each.second)) return false;
     context.run_in(each.second.process, [this, each](ProcessContext& own) {

@@ -15,13 +15,13 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <list>
 #include <map>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "otp/util/shared_function.h"
 #include "placement/membership/view_driver.h"
 #include "supervision/timers/member_clocks.h"
 #include "worker/child/native_process.h"
@@ -52,7 +52,7 @@ class Suspects {
 
   // Waits until an attempt with so many marks may run on that node. `then` runs in the calling
   // process, with Turn::none if the node has gone or does not answer.
-  using Granted = std::function<void(ProcessContext&, Turn)>;
+  using Granted = SharedFunction<void(ProcessContext&, Turn)>;
   void await_turn(ProcessContext&, const Term& node, std::int64_t marks, Granted then);
   void end_turn(ProcessContext&, const Term& node, Turn);
 
@@ -78,7 +78,7 @@ class Suspects {
   void send(ProcessContext&, const Term& node, const Term& body);
   void grant(ProcessContext&);
   bool clear_of_calls(Instant now);
-  void give_up(ProcessContext&, const std::function<bool(const Awaited&)>& is_chosen);
+  void give_up(ProcessContext&, const SharedFunction<bool(const Awaited&)>& is_chosen);
 
   const Peers& peers_;
   const ViewDriver& views_;

@@ -10,11 +10,11 @@
 #pragma once
 
 #include <cstddef>
-#include <functional>
 #include <list>
 #include <unordered_map>
 
 #include "otp/node/process.h"
+#include "otp/util/shared_function.h"
 
 namespace supervisorring {
 
@@ -22,7 +22,7 @@ class TargetWindows {
  public:
   // The least window lets messages share their writes on a slow disk.
   static constexpr std::size_t kLeast = 4, kFirst = 16, kMost = 256;
-  using Waiter = std::function<void(ProcessContext&)>;
+  using Waiter = SharedFunction<void(ProcessContext&)>;
   struct Batch {
     Term target;
     std::size_t messages = 0;

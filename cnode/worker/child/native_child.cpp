@@ -200,7 +200,7 @@ void NativeChild::handle_sys_terminate(ProcessContext& context, const Term& from
 
 // A suspended proxy holds messages, which a handoff has to take along. It passes the first request
 // on ahead of them and the second one behind them, so `then` runs when all have arrived.
-void NativeChild::resume_proxy(ProcessContext& context, const std::function<void()>& then) const {
+void NativeChild::resume_proxy(ProcessContext& context, const SharedFunction<void()>& then) const {
   if (!has_proxy_) return then();
   const auto resume = [](ProcessContext& own, CallContinuation resumed) {
     own.erpc(own.node_name(), atom("sys"), atom("resume"), {own.self()}, kForwardLimit,

@@ -11,6 +11,7 @@
 
 #include "otp/node/process_info.h"
 #include "otp/util/ordered_table.h"
+#include "otp/util/shared_function.h"
 #include "worker/child/child_handoff.h"
 #include "worker/child/memberships.h"
 #include "worker/child/native_process.h"
@@ -38,7 +39,7 @@ struct NativeRuntime::Impl {
   CastDropped cast_dropped = [](const SupervisedChild&, Instant) {};
   RemoteWorkers* remote = nullptr;
   // It is set in a worker process, and takes the events of worker/remote/worker_messages.h.
-  std::function<void(const Term& pid, const Term& event)> tell_stub;
+  SharedFunction<void(const Term& pid, const Term& event)> tell_stub;
   StuckCallbacks callbacks;
   std::size_t running = 0;
   std::size_t called_servers = 0;  // that have yet to answer their last call
@@ -120,7 +121,7 @@ class NativeChild : public MailboxProcess, private ChildHandoff::Child {
   void enqueue(ProcessContext&, Term&& message) override;
   void handle_system(ProcessContext&, const Term& message);
   void handle_sys_terminate(ProcessContext&, const Term& from, const Term& reason);
-  void resume_proxy(ProcessContext&, const std::function<void()>& then) const;
+  void resume_proxy(ProcessContext&, const SharedFunction<void()>& then) const;
   void handle_down(ProcessContext&, const Term& message);
   void deliver(ProcessContext&, Term&& message);
   void refuse(ProcessContext&, const Term& message) override;

@@ -94,7 +94,7 @@ NativeRuntime::~NativeRuntime() {
   impl_->home->over = true;
 }
 
-void NativeRuntime::set_clock(std::function<Time()> clock) {
+void NativeRuntime::set_clock(SharedFunction<Time()> clock) {
   impl_->home->clock = std::move(clock);
 }
 
@@ -138,7 +138,7 @@ void NativeRuntime::look_at_callbacks(ProcessContext& context) {
   else impl_->callbacks.look(context, *impl_->home);
 }
 
-void NativeRuntime::set_on_fault(std::function<void(const StrandFault&)> on_fault) {
+void NativeRuntime::set_on_fault(SharedFunction<void(const StrandFault&)> on_fault) {
   impl_->home->on_fault = std::move(on_fault);
 }
 
@@ -209,7 +209,7 @@ void stop_native(ProcessContext& context, NativeRuntime& runtime, const Term& pi
 }
 
 void when_released(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
-                   std::function<void(ProcessContext&)> then) {
+                   SharedFunction<void(ProcessContext&)> then) {
   if (!runtime.stuck(pid)) return then(context);
   context.call(runtime.impl().home->janitor, control(runtime, NativeCommand::released, pid),
                {kForever},

@@ -9,7 +9,6 @@
 // A child has two halves: its process (native_child.h) and its code (child_strand.h).
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -20,6 +19,7 @@
 #include "cluster/member/store_result.h"
 #include "otp/node/process.h"
 #include "otp/term/durations.h"
+#include "otp/util/shared_function.h"
 #include "supervisorring/result.h"
 #include "supervisorring/worker.h"
 #include "worker/child/child_events.h"
@@ -65,31 +65,32 @@ class NativeRuntime {
  public:
   // Saves the state of the child that calls it. `then` runs in the child, and gets what the Store
   // answers.
-  using Checkpoint = std::function<void(ProcessContext&, const Term& supervisor, const Term& state,
-                                        StoreAnswer then)>;
+  using Checkpoint = SharedFunction<void(ProcessContext&, const Term& supervisor, const Term& state,
+                                         StoreAnswer then)>;
   void set_checkpoint(Checkpoint);  // before the first child starts
   // The same. It saves the encoded record of a server on demand, with the edits of its side rows.
-  using Committed = std::function<void(ProcessContext&, const StoreResult&, AsCandidate)>;
-  using CommitServer = std::function<void(ProcessContext&, const Term& supervisor,
-                                          const ServerWrite&, Committed then)>;
+  using Committed = SharedFunction<void(ProcessContext&, const StoreResult&, AsCandidate)>;
+  using CommitServer = SharedFunction<void(ProcessContext&, const Term& supervisor,
+                                           const ServerWrite&, Committed then)>;
   void set_commit(CommitServer);
   // The same. It reads the rows of such a server.
-  using ReadRows = std::function<void(ProcessContext&, const Term& supervisor, const Term& query,
-                                      StoreAnswer then)>;
+  using ReadRows = SharedFunction<void(ProcessContext&, const Term& supervisor, const Term& query,
+                                       StoreAnswer then)>;
   void set_read_rows(ReadRows);
   // The same. It claims an epoch for the child.
-  using ClaimEpoch = std::function<void(ProcessContext&, const Term& supervisor, StoreAnswer then)>;
+  using ClaimEpoch =
+      SharedFunction<void(ProcessContext&, const Term& supervisor, StoreAnswer then)>;
   void set_claim_epoch(ClaimEpoch);
   // The same. It is told of each cast that a full mailbox drops, since the sender is not.
-  using CastDropped = std::function<void(const SupervisedChild&, Instant now)>;
+  using CastDropped = SharedFunction<void(const SupervisedChild&, Instant now)>;
   void set_cast_dropped(CastDropped);
   // The same. Returns the BEAM members that are up, in the order in which this child asks them.
-  using Beams = std::function<std::vector<Term>(const Term& id)>;
+  using Beams = SharedFunction<std::vector<Term>(const Term& id)>;
   void set_beams(Beams);
   // The same. It runs on a thread of its own, while the faulting one waits.
-  void set_on_fault(std::function<void(const StrandFault&)>);
+  void set_on_fault(SharedFunction<void(const StrandFault&)>);
   // The same. Servers on demand read this clock instead of the system's, on their own threads.
-  void set_clock(std::function<Time()>);
+  void set_clock(SharedFunction<Time()>);
   // The same. The children run in other processes, and this node has only their stubs.
   void set_remote(RemoteWorkers&);
   RemoteWorkers* remote() const;  // null if they run here
@@ -157,7 +158,7 @@ struct NativeStartFailed {
   Term reason;
 };
 using NativeStartResult = std::variant<NativeStarted, NativeIgnored, NativeStartFailed>;
-using NativeStartContinuation = std::function<void(ProcessContext&, NativeStartResult)>;
+using NativeStartContinuation = SharedFunction<void(ProcessContext&, NativeStartResult)>;
 
 // What a member needs of the worker processes (supervision/port/worker_processes.h).
 class RemoteWorkers {
@@ -187,7 +188,7 @@ Term start_native(ProcessContext&, NativeRuntime&, NativeStart, NativeStartConti
 // As in a child spec: a time, kForever for `infinity`, NativeKill for `brutal_kill`.
 struct NativeKill {};
 using NativeShutdown = std::variant<NativeKill, Duration>;
-using NativeStopContinuation = std::function<void(ProcessContext&, Term reason)>;
+using NativeStopContinuation = SharedFunction<void(ProcessContext&, Term reason)>;
 
 // As supervisor:shutdown/2, but terminate(shutdown) is called whether the child traps exits or not.
 // `then` gets the exit reason, `noproc` when the child was gone already. No 'EXIT' arrives from it.
@@ -201,11 +202,11 @@ inline void kill_native(ProcessContext& context, NativeRuntime& runtime, const T
 
 // `then` runs as soon as the code of the ended child `pid` has returned.
 void when_released(ProcessContext&, NativeRuntime&, const Term& pid,
-                   std::function<void(ProcessContext&)> then);
+                   SharedFunction<void(ProcessContext&)> then);
 
 // ---- handoffs: each fails if the child has ended, or is not done within `timeout` ------------
 
-using NativeContinuation = std::function<void(ProcessContext&, Result<Term>)>;
+using NativeContinuation = SharedFunction<void(ProcessContext&, Result<Term>)>;
 
 // Calls load_state() if there is a state, and lets a child run that was started held. A failure is
 // the child's exit reason.

@@ -4,7 +4,6 @@
 
 #include <atomic>
 #include <chrono>
-#include <functional>
 #include <memory>
 #include <mutex>
 #include <span>
@@ -12,6 +11,7 @@
 
 #include "otp/node/ring_time.h"
 #include "otp/term/durations.h"
+#include "otp/util/shared_function.h"
 #include "worker/child/child_events.h"
 #include "worker/server/table_request.h"
 #include "worker/threads/strand_pool.h"
@@ -42,18 +42,18 @@ struct StrandHome {
   StrandPool& pool;
   Term node = {};     // its name. This and the next are set before the first strand begins
   Term janitor = {};  // the process that is made ready for what is in the lists below
-  std::function<void(const StrandFault&)> on_fault = {};  // the same
-  std::mutex mutex = {};                                  // guards the next block
+  SharedFunction<void(const StrandFault&)> on_fault = {};  // the same
+  std::mutex mutex = {};                                   // guards the next block
   std::vector<Term> released = {};  // pids of killed children whose code has returned
   std::vector<Done> done = {};
   bool over = false;  // the pool may be gone
   SharedDurations calls = {};
-  std::function<Time()> clock = {};                // see NativeRuntime::set_clock()
+  SharedFunction<Time()> clock = {};               // see NativeRuntime::set_clock()
   std::shared_ptr<const RingTime> ring_time = {};  // It is set like `node`, except in a TestWorker.
   std::atomic<std::int64_t> test_clock_ms = 0;     // It is 0 outside of a sandbox.
   // A TestWorker takes the operations of durable.h here. A time is that of postpone().
   using Post = std::variant<TablePost, std::chrono::milliseconds>;
-  std::function<void(const Post&)> on_post = {};
+  SharedFunction<void(const Post&)> on_post = {};
 };
 
 }  // namespace supervisorring

@@ -10,6 +10,7 @@
 
 #include "api/admin/status.h"
 #include "api/rpc/api.h"
+#include "otp/util/shared_function.h"
 #include "sim_network.h"
 #include "supervision/member/shared_state.h"
 #include "supervision/member/supervision.h"
@@ -81,7 +82,7 @@ class SupCluster : public testing::Test {
   }
 
   // Adds a node. `define` defines its supervisors before it starts.
-  Member& add(const std::string& name, std::function<void(Member&)> define = {}) {
+  Member& add(const std::string& name, SharedFunction<void(Member&)> define = {}) {
     if (members.contains(name)) retired.push_back(std::move(members.at(name)));
     members[name] = std::make_unique<Member>(name);
     Member& m = *members[name];
@@ -114,7 +115,7 @@ class SupCluster : public testing::Test {
     });
   }
   // Adds a node without supervision: a BEAM, or a client.
-  void add_plain(const std::string& name, std::function<void(Node&)> define = {}) {
+  void add_plain(const std::string& name, SharedFunction<void(Node&)> define = {}) {
     NodeConfig config;
     config.name = name;
     config.cookie = "c";
@@ -193,7 +194,7 @@ class SupCluster : public testing::Test {
     }
   }
   // Waits until the condition holds. False: it did not within `time`.
-  bool eventually(const std::function<bool()>& condition,
+  bool eventually(const SharedFunction<bool()>& condition,
                   Duration time = std::chrono::seconds(10)) {
     for (Duration passed{}; passed < time; passed += std::chrono::milliseconds(5)) {
       if (condition()) return true;

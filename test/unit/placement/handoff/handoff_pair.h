@@ -3,6 +3,7 @@
 
 #include <deque>
 
+#include "otp/util/shared_function.h"
 #include "placement/handoff/source.h"
 #include "placement/handoff/target.h"
 #include "term_test_kit.h"
@@ -250,7 +251,7 @@ class HandoffPair {
 class Handoffs : public testing::Test, public HandoffPair {};
 
 // Calls `test` for each order, and after each number of its effects.
-inline void at_each_step(const std::function<void(HandoffPair&)>& test) {
+inline void at_each_step(const SharedFunction<void(HandoffPair&)>& test) {
   for (const Order order : kOrders)
     for (int steps = 0, last = 0; steps == last; ++steps) {
       HandoffPair pair;

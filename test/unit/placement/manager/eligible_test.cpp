@@ -21,7 +21,7 @@ using test::T;
 OwnerSet set_of(std::string_view text) { return read_owner_set(T(text)).value(); }
 
 // The rule itself: point by point from the key on.
-Term first_in_set(const Ring& up, const Digest& key, const std::function<bool(const Term&)>& in) {
+Term first_in_set(const Ring& up, const Digest& key, const SharedFunction<bool(const Term&)>& in) {
   std::size_t at = 0;
   // point() computes a SHA-1, so it only decides between equal positions.
   const std::uint64_t position = position_of(key);

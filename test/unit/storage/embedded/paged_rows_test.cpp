@@ -23,7 +23,7 @@ struct ManyRows : ThreeReplicas {
   }
 
   // A turn has a message from each peer, a step and perhaps a tick.
-  void run_in_pages(const std::function<bool()>& is_done) {
+  void run_in_pages(const SharedFunction<bool()>& is_done) {
     for (const Instant until = now + seconds(200); !is_done() && !HasFailure();) {
       ASSERT_LT(now, until);
       for (auto& [name, node] : nodes) node.disk.side_rows_read = 0;

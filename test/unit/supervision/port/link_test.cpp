@@ -1,4 +1,5 @@
 // The node's way out in drop-in: orders, inputs, and processes that a BEAM process stands for.
+#include "otp/node/limits.h"
 #include "port_fixture.h"
 
 namespace supervisorring {
@@ -23,7 +24,7 @@ class PortLinkTest : public PortFixture {
           context.spawn(std::make_unique<Noting>(mail), SpawnOptions{atom(name), trap, Term()}));
     });
   }
-  void run(std::function<void(ProcessContext&)> what) {
+  void run(SharedFunction<void(ProcessContext&)> what) {
     node->run(std::move(what), now);
     drive();
   }

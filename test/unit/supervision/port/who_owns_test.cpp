@@ -1,5 +1,6 @@
 // What a BEAM is told of a supervisor whose children belong to some members
 // (placement/owners/owner_resolver.h), and which of its starts are refused.
+#include "placement/legacy/legacy_detector.h"
 #include "port_fixture.h"
 
 namespace supervisorring {

@@ -148,7 +148,7 @@ class LegacyChanges : public SupCluster {
   std::vector<Term> mail;
   int asked = 0;
   bool hold = false;
-  std::vector<std::function<void()>> held;
+  std::vector<SharedFunction<void()>> held;
 };
 
 TEST_F(LegacyChanges, TheFourAreCarriedOutOnTheOwnerAndAnsweredAsOtp) {

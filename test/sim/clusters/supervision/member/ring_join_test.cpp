@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <functional>
 #include <map>
 #include <random>
 
@@ -34,7 +33,7 @@ std::string run(std::uint64_t seed, const Scenario& scenario) {
   network.set_jitter(up_to(scenario.jitter));
   cluster.start("cpp1@h");
   const Instant begin = network.time().now;
-  std::multimap<Instant, std::function<void()>> events;
+  std::multimap<Instant, SharedFunction<void()>> events;
   for (const std::string& name : scenario.joining) {
     events.emplace(begin + up_to(scenario.window),
                    [&cluster, name] { cluster.start(name, "cpp1@h"); });

@@ -15,12 +15,12 @@ class Idle : public Process {
 // Does something when it starts.
 class Begins : public Process {
  public:
-  explicit Begins(std::function<void(ProcessContext&)> what) : what_(std::move(what)) {}
+  explicit Begins(SharedFunction<void(ProcessContext&)> what) : what_(std::move(what)) {}
   void started(ProcessContext& context) override { what_(context); }
   void handle_message(ProcessContext&, const Term&) override {}
 
  private:
-  const std::function<void(ProcessContext&)> what_;
+  const SharedFunction<void(ProcessContext&)> what_;
 };
 
 // The new copy: answers calls with what they ask, and says what came.
@@ -87,7 +87,7 @@ class MoveByMigrate : public SupCluster {
   Term start_result, new_pid, old_pid, state;
   std::vector<Term> asked_to_start, migrated;
   std::vector<std::string> seen;
-  std::function<void(ProcessContext&)> meanwhile;
+  SharedFunction<void(ProcessContext&)> meanwhile;
   bool migrate_fails = false, new_copy_dies = false, no_migrate = false;
 };
 

@@ -2,7 +2,6 @@
 #include <gtest/gtest.h>
 
 #include <array>
-#include <functional>
 #include <string>
 #include <vector>
 
@@ -49,7 +48,7 @@ class InterruptedAttempts : public testing::Test {
 
   // A member leaves the view as soon as its mark has reached another disk, which is before it can
   // run the handler. No callback runs until it has returned.
-  void interrupt(int times, const std::function<void(const std::string&)>& leave_and_return) {
+  void interrupt(int times, const SharedFunction<void(const std::string&)>& leave_and_return) {
     Mark mark{cluster.owner(kMembers[0], "c1").value()};
     for (; times > 0; --times) {
       busy_until = cluster.network().time().now + seconds(40);

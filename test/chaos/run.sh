@@ -4,6 +4,7 @@
 #   run.sh chaos                    runs seeded random schedules
 #   run.sh deploys                  takes the README's release through many deploys
 #   run.sh upgrade                  runs a rolling upgrade from the last release, with each store
+#   run.sh planted                  checks that a loss is reported when the run stalls or crashes
 #   run.sh unit                     tests the checker and the schedules
 #   run.sh show DIRECTORY [CHILD]   checks a kept run again, or prints the records of one child
 set -eu
@@ -143,6 +144,10 @@ case ${1:-} in
         ;;
     esac
     ;;
+  planted)
+    require_client
+    run_class planted ledger
+    ;;
   deploys)
     for STORE in ${STORE:-embedded postgres}; do
       export STORE
@@ -165,7 +170,7 @@ case ${1:-} in
     ;;
   show) cli "$@" ;;
   *)
-    echo "usage: $0 chaos | deploys | upgrade | unit | show DIRECTORY [CHILD]" >&2
+    echo "usage: $0 chaos | deploys | upgrade | planted | unit | show DIRECTORY [CHILD]" >&2
     exit 2
     ;;
 esac

@@ -2,7 +2,13 @@ defmodule Chaos.CLI do
   @moduledoc "Runs seeds in parallel and reports on them. README.md lists the options."
   alias Chaos.{Checker, Child, Coverage, History, Journal, Operation, Report, Schedule, Upgrade}
   alias Chaos.Deploys.{Platform, Release}
-  alias Chaos.Scenarios
+  alias Chaos.{PlantedLoss, Scenarios}
+
+  # Each wait has a deadline of its own, so this only ends a driver that hangs.
+  @limit_s 1500
+  # A seed has the same schedule only with the same values of these.
+  @options ~w(CLASS STORE POLICY MEMBERS EVENTS KINDS OPERATIONS STATES BANK FAR SYNC REPLACEMENTS
+              TIMED)
 
   # These classes draw their plans and play them by modules of their own.
   @classes %{
@@ -71,7 +77,20 @@ defmodule Chaos.CLI do
     title = "deploys seed #{plan.seed} (#{plan.store}, #{plan.size} nodes, #{plan.states} servers)"
     IO.puts("Running #{title} through #{plan.replacements} replacements.")
     Release.build(checkout, plan.release)
-    finish([run(Map.put(plan, :title, title), 600 + 60 * plan.replacements, IO.stream())])
+    finish([run(Map.put(plan, :title, title), @limit_s + 60 * plan.replacements, IO.stream())])
+  end
+
+  def main(["planted", checkout, workers]) do
+    build = %{checkout: checkout, workers: workers}
+    choices = %{choices() | policies: [:quorum], members: 3, states: 0, kinds: [:server_on_demand]}
+    plan = Map.put(plan(1, choices), :far, [])
+    results = run_all(Enum.map([:stall, :crash], &PlantedLoss.plant(plan, &1)), build, build)
+
+    unless Enum.all?(results, &PlantedLoss.found?(&1.failures)),
+      do: refuse("FAILED: A loss is hidden.")
+
+    for result <- results, do: File.rm_rf!(result.directory)
+    IO.puts("The planted loss was reported after a stall, and after a crash of the driver.")
   end
 
   def main(["show", directory]), do: finish([judge(directory)])
@@ -87,89 +106,109 @@ defmodule Chaos.CLI do
 
   defp run_all(plans, initial_build, build) do
     defaults = %{script: Chaos.General.Script, initial_build: initial_build, build: build}
+    jobs = if option("TIMED"), do: 1, else: number("JOBS", 2)
 
     plans
     |> Enum.map(&Map.merge(defaults, &1))
-    |> Task.async_stream(&run(&1, 600, ""), max_concurrency: number("JOBS", 2), timeout: :infinity)
+    |> Task.async_stream(&run(&1, @limit_s, ""), max_concurrency: jobs, timeout: :infinity)
     |> Enum.map(fn {:ok, result} -> result end)
   end
 
   # The driver's output goes `into` a string, or into a stream that shows it at once.
   defp run(plan, limit_s, into) do
-    directory = prepare(plan)
+    directory = prepare(Map.merge(plan, %{timed?: !!option("TIMED"), repeat: repeat(plan)}))
     options = [cd: directory, stderr_to_stdout: true, into: into]
+    arguments = [Chaos.Cluster.modules(), "#{limit_s}"]
+    {output, status} = System.cmd(option("CHAOS_ISOLATE"), arguments, options)
 
-    case System.cmd(option("CHAOS_ISOLATE"), [Chaos.Cluster.modules(), "#{limit_s}"], options) do
-      {_output, 0} ->
-        result = judge(directory)
-        if result.headings == [] and !option("KEEP"), do: File.rm_rf!(directory)
-        result
-
-      {output, status} ->
-        exit = "#{Report.title(plan)}\nThe driver exited with #{status} in #{directory}.\n"
-        report = if is_binary(output), do: exit <> output, else: exit
-        File.write!("#{directory}/report.txt", report)
-        IO.puts("FAILED #{report}")
-        %{seed: plan.seed, headings: ["The driver failed."], coverage: %{}}
+    # What the members have recorded until then is judged like any other history.
+    if status != 0 do
+      text = "It exited with #{status}. #{if is_binary(output), do: output}"
+      Journal.record_in(directory, :driver_crash, text: text)
     end
+
+    result = judge(directory)
+    if result.failures == [] and !option("KEEP"), do: File.rm_rf!(directory)
+    result
+  end
+
+  defp repeat(plan) do
+    target = Map.get(%{nil => "deploys", :chaos => "chaos"}, plan[:test], "test-upgrade")
+    options = for name <- @options, value = option(name), do: " #{name}='#{value}'"
+    "make #{target} SEED=#{plan.seed} SEEDS=1#{options}"
   end
 
   defp prepare(plan) do
     run = "#{plan[:class] || plan.test}-#{plan.seed}-#{plan[:policy] || plan.store}"
 
+    File.mkdir_p!(Path.join(option("CHAOS_OUT"), "runs"))
+
     # A seed may pass when it is repeated, so the evidence of its failure must stay.
     directory =
       Stream.iterate(1, &(&1 + 1))
       |> Stream.map(&Path.join(option("CHAOS_OUT"), "runs/#{run}.#{&1}"))
-      |> Enum.find(&(not File.exists?(&1)))
+      |> Enum.find(&(File.mkdir(&1) != {:error, :eexist}))
 
     for name <- ["journal", "data", "dns"], do: File.mkdir_p!(Path.join(directory, name))
     File.write!(Path.join(directory, "plan"), :erlang.term_to_binary(plan))
+    Journal.record_in(directory, :plan, plan: Map.put(plan, :began, Journal.now()))
     directory
   end
 
   defp judge(directory) do
     %{plan: plan} = history = directory |> Journal.read() |> History.new()
     violations = Checker.check(history)
-    seconds = div(List.last(history.all).at - plan.began, 1_000_000)
+    {failures, delays} = Enum.split_with(violations, &(plan.timed? or &1.kind != :promptness))
+    title = title(history)
+    IO.write([if(failures == [], do: "ok ", else: "not ok "), title])
 
-    counts =
-      for {type, noun} <- [operation: "operations", upset: "steps excused"],
-          [_ | _] = records <- [History.all(history, type)],
-          do: "#{length(records)} #{noun}, "
+    if delays != [],
+      do: IO.write(["These would fail a run with TIMED=1:\n", Report.causes(history, delays)])
 
-    title = "#{Report.title(plan)}; #{counts}#{seconds} s\n"
-
-    if violations == [] do
-      IO.write(["ok ", title])
-    else
+    if failures != [] do
       report = Report.violations(history, violations, length(violations))
       File.write!("#{directory}/report.txt", [title, report])
-
-      IO.write([
-        "FAILED ",
-        title,
-        Report.violations(history, violations, 1),
-        "The logs and the full report are in #{directory}.\n\n"
-      ])
+      IO.write(Report.violations(history, failures, 1))
     end
 
     %{
-      seed: plan.seed,
-      headings: violations |> Enum.map(&Report.heading/1) |> Enum.uniq(),
+      directory: directory,
+      failures: failures,
+      summary: if(failures == [], do: [], else: summary(history, directory, failures)),
       coverage: Coverage.of(history)
     }
   end
 
+  defp title(%{plan: plan} = history) do
+    seconds = div(List.last(history.all).at - plan.began, 1_000_000)
+
+    counts =
+      for {type, noun} <- [
+            operation: "operations",
+            upset: "steps excused",
+            measured_stall: "stalls"
+          ],
+          [_ | _] = records <- [History.all(history, type)],
+          do: "#{length(records)} #{noun}, "
+
+    "#{Report.title(plan)}; #{counts}#{seconds} s\n"
+  end
+
+  defp summary(%{plan: plan} = history, directory, failures) do
+    [
+      ["FAILED: ", title(history)],
+      Report.causes(history, failures),
+      Report.warnings(plan, directory, hd(failures).at),
+      "  The logs and the full report are in #{directory}.\n",
+      "  repeat: #{plan.repeat}\n"
+    ]
+  end
+
   defp finish(results) do
-    failures = for result <- results, heading <- result.headings, do: {heading, result.seed}
-
-    for {heading, seeds} <- failures |> Enum.group_by(&elem(&1, 0), &elem(&1, 1)) |> Enum.sort() do
-      IO.puts("#{heading} Seeds: #{Enum.join(seeds, " ")}")
-    end
-
-    IO.puts("#{Enum.count(results, &(&1.headings == []))} of #{length(results)} seeds passed.")
-    if failures != [], do: System.halt(1)
+    IO.write(Enum.map(results, & &1.summary))
+    passed = Enum.count(results, &(&1.failures == []))
+    IO.puts("#{passed} of #{length(results)} seeds passed.")
+    if passed < length(results), do: System.halt(1)
   end
 
   defp choices do

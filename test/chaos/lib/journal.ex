@@ -10,10 +10,11 @@ defmodule Chaos.Journal do
     System.convert_time_unit(native, :native, :microsecond)
   end
 
-  def record(type, fields) do
-    bytes = :erlang.term_to_binary(Enum.into(fields, %{type: type, at: now()}))
-    :ok = :file.write(file(), [<<byte_size(bytes)::32>>, bytes])
-  end
+  def record(type, fields), do: :ok = :file.write(file(), encode(type, fields))
+
+  @doc "The same from outside the run that has this directory."
+  def record_in(directory, type, fields),
+    do: File.write!("#{directory}/journal/outside", encode(type, fields), [:append])
 
   @doc "Returns the records of a run, oldest first."
   def read(directory) do
@@ -23,6 +24,11 @@ defmodule Chaos.Journal do
           do: :erlang.binary_to_term(bytes)
 
     Enum.sort_by(records, & &1.at)
+  end
+
+  defp encode(type, fields) do
+    bytes = :erlang.term_to_binary(Enum.into(fields, %{type: type, at: now()}))
+    [<<byte_size(bytes)::32>>, bytes]
   end
 
   defp file do

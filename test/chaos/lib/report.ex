@@ -17,8 +17,29 @@ defmodule Chaos.Report do
     "#{plan[:class] || plan.test} seed #{plan.seed} (#{setup}#{far}): #{rounds}"
   end
 
-  def heading(%{rule: rule, text: text}) when is_integer(rule), do: "rule #{rule}: #{text}"
-  def heading(%{rule: rule, text: text}), do: "#{rule}: #{text}"
+  def heading(%{rule: rule} = it) when is_integer(rule), do: "#{it.kind}, rule #{rule}: #{it.text}"
+  def heading(it), do: "#{it.kind}, #{it.rule}: #{it.text}"
+
+  @doc "Returns the first violation of each sort with its evidence, those of safety first."
+  def causes(history, violations) do
+    for it <- violations |> Enum.uniq_by(&heading/1) |> Enum.sort_by(&(&1.kind != :safety)),
+        do: ["  ", heading(it), "\n", lines(history, Enum.take(it.evidence, -2), it.evidence)]
+  end
+
+  @doc "Returns each node's last warnings about that time, apart from the load's own crashes."
+  def warnings(plan, directory, at) do
+    {seconds, ""} = Float.parse(time(plan, at))
+
+    for path <- Path.wildcard("#{directory}/*.log"),
+        lines = for(line <- File.stream!(path), warning_until?(line, seconds), do: line),
+        line <- Enum.take(lines, -2),
+        do: ["  ", Path.basename(path, ".log"), ": ", String.slice(String.trim(line), 0, 250), "\n"]
+  end
+
+  defp warning_until?(line, seconds),
+    do:
+      line =~ ~r/^[\d.]+ (?!.*poison).*\[(warning|error)\]/ and
+        elem(Float.parse(line), 0) <= seconds + 2
 
   @doc "Returns the schedule and, for each sort of violation, its first `examples` children."
   def violations(history, violations, examples) do
@@ -61,7 +82,7 @@ defmodule Chaos.Report do
 
     records =
       Enum.flat_map(
-        [:step, :upset, :event, :boot, :halt, :drain_refused, :slow_syncs, :flips, :unsynced],
+        ~w(step upset event boot halt drain_refused slow_syncs flips unsynced measured_stall)a,
         &History.all(history, &1)
       )
 
@@ -122,6 +143,7 @@ defmodule Chaos.Report do
   end
 
   defp field(_plan, :seen, seen), do: inspect(seen)
+  defp field(_plan, :text, text), do: text
   defp field(plan, :began, at), do: time(plan, at)
   defp field(plan, :instance, {member, started}), do: "#{member}/#{time(plan, started)}"
 

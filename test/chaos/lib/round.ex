@@ -2,7 +2,7 @@ defmodule Chaos.Round do
   @moduledoc """
   One step of a schedule: one or two events hit a settled ring, are held and are undone, and the
   ring settles again. This module derives what the events permit and demand, from the schedule
-  alone, so that the product's own verdicts excuse nothing.
+  alone, so that the product's own verdicts excuse nothing. `Chaos.StallMeter` may add pauses.
 
   The events are in effect from `injected` to `healing`. `members`, `holders` and `tie_breaker`
   describe the ring before the round. `hold` is a number of milliseconds, or `:progress` to wait
@@ -147,7 +147,9 @@ defmodule Chaos.Round do
 
   @doc "Tells whether the member has no quorum, whichever voter change was under way."
   def minority?(round, member) do
-    reachable = side(round, member) -- targets(round, [:kill, :pause])
+    # A measured pause lasts for only a part of its round.
+    scheduled = %{round | events: Enum.reject(round.events, & &1[:measured?])}
+    reachable = side(round, member) -- targets(scheduled, [:kill, :pause])
 
     round.policy == :quorum and round.store == :embedded and
       not may_have_quorum?(round, reachable)

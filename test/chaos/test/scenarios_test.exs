@@ -49,14 +49,14 @@ defmodule Chaos.ScenariosTest do
   end
 
   test "a probe may wait behind other saves only if those need a slow disk" do
-    stall = %{type: :stall, at: 190, rule: :progress, what: "", id: :child, caller: :a}
+    late = %{type: :late, at: 190, rule: :progress, what: "", id: :child, caller: :a}
 
     save = [
       record(:apply, 150, @first, value: 1),
       record(:checkpoint, 160, @first, value: 1, result: :ok)
     ]
 
-    judge = &violated(:quorum, :server_checkpoint, [slow_disk: &1], [stall | &2])
+    judge = &violated(:quorum, :server_checkpoint, [slow_disk: &1], [late | &2])
     assert judge.([:a, :b], save) == []
     assert judge.([:a, :b], []) == [:progress]
     assert judge.([:a], save) == [:progress]

@@ -8,7 +8,10 @@ defmodule Chaos.Fixture do
   alias Chaos.{Checker, Child, History, Round}
 
   @doc "Returns the rules that the records violate."
-  def violated(policy, kind, events, records) do
+  def violated(policy, kind, events, records),
+    do: policy |> violations(kind, events, records) |> Enum.map(& &1.rule) |> Enum.uniq()
+
+  def violations(policy, kind, events, records) do
     frame = [
       %{type: :plan, at: 0, plan: plan(policy, kind)},
       %{type: :round, at: 300, round: round(policy, events)},
@@ -23,8 +26,6 @@ defmodule Chaos.Fixture do
     |> Enum.sort_by(& &1.at)
     |> History.new()
     |> Checker.check()
-    |> Enum.map(& &1.rule)
-    |> Enum.uniq()
   end
 
   @doc "Returns the violations in a class with the resident `:e`. The records come at 1, 2, 3..."

@@ -47,7 +47,7 @@ defmodule Chaos.Checker do
         member <- Round.targets(round, [:kill]),
         not Enum.any?(idle, &(round.holders[&1].member == member)) do
       kill = %{type: :kill, at: round.began, member: member}
-      History.violation(:coverage, "The killed member held no idle child.", [kill])
+      History.violation(:coverage, "The killed member held no idle child.", [kill], :liveness)
     end
   end
 end

@@ -59,8 +59,10 @@ defmodule Chaos.Check.Counters do
 
   # A room fails the call that it is handling when a linked process takes it along.
   defp failed_call(%{id: {supervisor, _id}} = increment) do
+    kind = if Chaos.Operation.timed_out?(increment.reply), do: :promptness, else: :safety
+
     if is_integer(increment.reply) or supervisor == Rooms or increment.has_left?,
       do: [],
-      else: [violation(:progress, "A release has failed a call to a server.", [increment])]
+      else: [violation(:progress, "A release has failed a call to a server.", [increment], kind)]
   end
 end

@@ -12,6 +12,7 @@ defmodule Chaos.Check.Far do
   @spec check(struct()) :: [map()]
   def check(history) do
     for calm <- all(history, :calm),
+        rounds(history, calm.began, calm.at) == [],
         span = calm.began..calm.at,
         violation <- problems(history, span) ++ restarts(history, span),
         do: violation
@@ -20,7 +21,8 @@ defmodule Chaos.Check.Far do
   defp problems(history, span) do
     for sample <- all(history, :health),
         sample.at in span and Map.drop(sample.problems, @deliberate) != %{},
-        do: violation(:health, "A member had a problem, although one was only far.", [sample])
+        text = "A member had a problem, although one was only far.",
+        do: violation(:health, text, [sample], :promptness)
   end
 
   defp restarts(history, span) do

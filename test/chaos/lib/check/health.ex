@@ -2,6 +2,8 @@ defmodule Chaos.Check.Health do
   @moduledoc """
   Compares the members' health with what the callers saw, in both directions. An outcome has the
   caller as `member`, an `id`, the times `began` and `at`, and `ok?`.
+
+  Both directions concern promptness: a slow machine has real backlogs, and answers no status.
   """
   import Chaos.History
   alias Chaos.{Operation, Round}
@@ -61,7 +63,7 @@ defmodule Chaos.Check.Health do
         last = List.last(streak),
         last.at - first.at >= @noticed_within,
         not Enum.any?(samples, &(&1.at in first.at..last.at and explains_failures?(&1))),
-        do: violation(:health, "Calls kept failing, and no member said so.", [last])
+        do: violation(:health, "Calls kept failing, and no member said so.", [last], :promptness)
   end
 
   # The bad requests and children of the load must not stand in for another problem.
@@ -90,6 +92,7 @@ defmodule Chaos.Check.Health do
         span = (sample.at - seconds * @second)..sample.at,
         Enum.all?(troubles, &Range.disjoint?(&1, span)),
         cause != :servers_failing or Enum.count(crashes, &(&1.began in span)) < 10,
-        do: violation(:health, "A member reported #{cause}, although nothing had failed.", [sample])
+        text = "A member reported #{cause}, although nothing had failed.",
+        do: violation(:health, text, [sample], :promptness)
   end
 end

@@ -3,7 +3,7 @@ defmodule Chaos.History do
   Indexes the records of a run, or those of one child. An instance is `{member, start time}`.
   A reply is an operation that returned the state of an instance.
   """
-  alias Chaos.Round
+  alias Chaos.{Round, StallMeter}
 
   defstruct [:plan, :rounds, :all, :by_type, :child, :own, :replies]
 
@@ -11,7 +11,7 @@ defmodule Chaos.History do
     # What the members record while they are being torn down is no part of the history.
     {records, rest} = records |> resolve_snapshots() |> Enum.split_while(&(&1.type != :end))
     last = List.first(rest, List.last(records)).at
-    of_restore = Enum.filter(rest, &(&1.type in [:restored, :stall]))
+    of_restore = Enum.filter(rest, &(&1.type in [:restored, :stall, :late, :unmet, :driver_crash]))
     by_type = Enum.group_by(records ++ of_restore, & &1.type)
     latest = Map.new(Map.get(by_type, :round, []), &{&1.round.began, &1.round})
 
@@ -25,6 +25,7 @@ defmodule Chaos.History do
         }
       end
 
+    rounds = StallMeter.add_pauses(rounds, by_type, last)
     %__MODULE__{plan: hd(by_type.plan).plan, rounds: rounds, all: records, by_type: by_type}
   end
 
@@ -94,8 +95,9 @@ defmodule Chaos.History do
   end
 
   @doc "Builds a violation. `evidence` holds the records that show it; the last one dates it."
-  def violation(rule, text, evidence) do
+  @spec violation(term(), String.t(), [map()], :safety | :liveness | :promptness) :: map()
+  def violation(rule, text, evidence, kind \\ :safety) do
     last = List.last(evidence)
-    %{rule: rule, text: text, id: last[:id], at: last.at, evidence: evidence}
+    %{kind: kind, rule: rule, text: text, id: last[:id], at: last.at, evidence: evidence}
   end
 end

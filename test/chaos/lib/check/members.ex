@@ -8,14 +8,26 @@ defmodule Chaos.Check.Members do
       for line <- all(history, :intensity),
           do: violation(3, "A supervisor reached its restart intensity.", [line])
 
-    stalls(history) ++ restarts ++ exits(history, fn _member -> true end) ++ drops(history)
+    stalls(history) ++
+      pauses(history) ++ restarts ++ exits(history, fn _member -> true end) ++ drops(history)
   end
 
   @doc "Returns the waits and demands of the script that were not met."
   def stalls(history) do
-    for stall <- all(history, :stall),
-        not queued?(history, stall),
-        do: violation(stall.rule, "It never came true that #{stall.what}.", [stall])
+    Enum.concat([
+      for unmet <- all(history, :unmet) do
+        violation(:result, "It is not true that #{unmet.what}.", [unmet])
+      end,
+      for stall <- all(history, :stall) do
+        violation(stall.rule, "It never came true that #{stall.what}.", [stall], :liveness)
+      end,
+      for crash <- all(history, :driver_crash) do
+        violation(:driver, "The driver has failed.", [crash], :liveness)
+      end,
+      for late <- all(history, :late), not queued?(history, late) do
+        violation(late.rule, "It was not true in time that #{late.what}.", [late], :promptness)
+      end
+    ])
   end
 
   @doc "Checks the exits of those members that the function selects."
@@ -24,6 +36,14 @@ defmodule Chaos.Check.Members do
         selected?.(halt.member),
         violation <- judge_exit(history, halt),
         do: violation
+  end
+
+  # Each has become a round of its own.
+  defp pauses(history) do
+    for %{events: [%{members: [member]}], hold: :measured} = round <- history.rounds do
+      stall = %{type: :measured_stall, member: member, began: round.began, at: round.healing}
+      violation(:progress, "A member did not answer for over a second.", [stall], :promptness)
+    end
   end
 
   # On slow disks a plain child saves less often than the load arrives, so a probe waits in its
@@ -43,7 +63,7 @@ defmodule Chaos.Check.Members do
     end)
   end
 
-  defp queued?(_history, _stall), do: false
+  defp queued?(_history, _late), do: false
 
   # A deploy records each of its signals as an event of its own.
   defp judge_exit(history, halt) do

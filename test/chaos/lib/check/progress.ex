@@ -26,15 +26,15 @@ defmodule Chaos.Check.Progress do
         do: violation(7, "A minority acknowledged a new child.", [operation])
   end
 
-  defp judge(history, operation) do
-    if Operation.expected?(operation.name, operation.result) or tolerated?(operation) or
+  # A timeout is an unknown outcome, which a slow machine explains. Any other result is wrong.
+  defp judge(history, %{name: name, result: result} = operation) do
+    kind = if Operation.timed_out?(result), do: :promptness, else: :safety
+    text = "The operation #{name} failed in a healthy ring."
+
+    if Operation.expected?(name, result) or tolerated?(operation) or
          not must_succeed?(history, operation),
        do: [],
-       else: [
-         violation(:progress, "The operation #{operation.name} failed in a healthy ring.", [
-           operation
-         ])
-       ]
+       else: [violation(:progress, text, [operation], kind)]
   end
 
   # The manual lets a call by pid exit in a handoff, and a ring change restart a terminated child.
@@ -47,7 +47,7 @@ defmodule Chaos.Check.Progress do
   defp refused_drains(history) do
     for drain <- all(history, :drain_refused),
         round <- rounds(history, drain.at, drain.at),
-        hd(Round.types(round)) == :drain,
+        hd(Round.types(round)) == :drain and not Enum.any?(round.events, & &1[:measured?]),
         do: violation(:progress, "A settled ring refused a drain.", [drain])
   end
 end

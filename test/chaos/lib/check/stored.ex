@@ -21,13 +21,13 @@ defmodule Chaos.Check.Stored do
   defp damage(history) do
     for %{count: 0} = flips <- all(history, :flips),
         Enum.any?(history.plan.children, & &1.checkpoint),
-        do: violation(:coverage, "No state was damaged.", [flips])
+        do: violation(:coverage, "No state was damaged.", [flips], :liveness)
   end
 
   defp passivation(history) do
     for finished <- all(history, :finished),
         Enum.any?(history.plan.children, & &1.on_demand),
         not Enum.any?(all(history, :exit), &(&1.reason == {:shutdown, :passivated})),
-        do: violation(:coverage, "No server was passivated.", [finished])
+        do: violation(:coverage, "No server was passivated.", [finished], :liveness)
   end
 end

@@ -58,8 +58,28 @@ defmodule Chaos.Check.Writes do
 
     for %{name: name, result: :ok} = cast <- own(history, :operation),
         name in @casts and cast.value not in applied and all(history, :finished) != [],
-        Chaos.Check.Progress.must_succeed?(history, %{cast | at: cast.at + @cast_delay_us}) do
-      violation(:progress, "A cast was not delivered in a healthy ring.", [cast])
+        must_arrive_by?(history, cast, cast.at + @cast_delay_us) do
+      # On a slow machine the cast may have waited until the next fault. That is no excuse once a
+      # much later request of its member has been answered.
+      later = &(&1.member == cast.member and &1.began > cast.at + @cast_delay_us)
+      reply = Enum.find(history.replies, later)
+
+      certain? =
+        reply && must_arrive_by?(history, cast, reply.at) && not missed?(history, cast, reply)
+
+      kind = if certain?, do: :safety, else: :promptness
+      violation(:progress, "A cast was not delivered in a healthy ring.", [cast], kind)
     end
   end
+
+  # A passivation waits only so long for a slow caller's node. The reference says that a cast which
+  # does not wait is lost if its instance has just ended.
+  defp missed?(history, cast, reply) do
+    span = (cast.began - @cast_delay_us)..reply.at
+    passivated? = &(&1.reason == {:shutdown, :passivated} and &1.at in span)
+    cast.name == :async_cast and Enum.any?(own(history, :exit), passivated?)
+  end
+
+  defp must_arrive_by?(history, cast, at),
+    do: Chaos.Check.Progress.must_succeed?(history, %{cast | at: at})
 end

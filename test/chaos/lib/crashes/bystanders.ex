@@ -3,7 +3,7 @@ defmodule Chaos.Crashes.Bystanders do
   The counters that work during the faults of the class `crashes`. Each member has one of each kind
   that it can run, and each counter has one caller.
   """
-  alias Chaos.{Await, Callers, Cluster, Journal}
+  alias Chaos.{Await, Callers, Cluster, Journal, Operation, Rescue}
   alias Chaos.Crashes.Plan
 
   @timeout_ms 10_000
@@ -11,11 +11,11 @@ defmodule Chaos.Crashes.Bystanders do
   @doc "Calls a function of `Supervisorring` on a BEAM. An exit is returned as `{:exit, reason}`."
   def ask(function, arguments) do
     with {:error, {:exception, {reason, {:supervisorring, _, _}}}} <-
-           Cluster.call(:e, Supervisorring, function, arguments, 3 * @timeout_ms),
+           Cluster.call(:e, Supervisorring, function, arguments),
          do: {:exit, reason}
   end
 
-  def call(%{supervisor: supervisor, id: id}, request, timeout_ms \\ @timeout_ms),
+  def call(%{supervisor: supervisor, id: id}, request, timeout_ms \\ Await.deadline_ms()),
     do: ask(:call, [supervisor, id, request, timeout_ms])
 
   @doc "Returns the first id that the function makes of a number, and that the member owns."
@@ -48,15 +48,19 @@ defmodule Chaos.Crashes.Bystanders do
     end
   end
 
-  @doc "Runs the function under load, and checks what the round has done to the counters."
-  def during(plan, round, counters, fun) do
+  @doc """
+  Runs the function under load, and checks what the round has done to the counters. It does that
+  after a stall too, once `revive` has run.
+  """
+  def during(plan, round, counters, fun, revive) do
     before = Enum.map(counters, &read/1)
     targets = for counter <- counters, do: {counter.supervisor, counter.id}
 
-    {_, replies} =
-      Callers.increment_during(:f, targets, [:call], @timeout_ms, fn -> fun.(before) end)
+    faults = fn -> Rescue.attempt(plan, fn -> fun.(before) end, revive) end
+    {_, replies} = Callers.increment_during(:f, targets, [:call], @timeout_ms, faults)
 
     for old <- before, do: check(plan, round, old, read(old), replies[{old.supervisor, old.id}])
+    Rescue.stop_if_aborted()
   end
 
   defp read(counter) do
@@ -74,7 +78,9 @@ defmodule Chaos.Crashes.Bystanders do
 
     demand = &Await.demand("#{inspect(id)} #{&1} (#{Plan.describe(round)})", &2, &3)
     reasons = for {_, {:failed, why}} <- failed, not excused?(plan, round, old, why), do: why
-    demand.("answers each call", reasons, &(&1 == []))
+    {timeouts, errors} = Enum.split_with(reasons, &Operation.timed_out?/1)
+    if timeouts != [], do: Await.late("#{inspect(id)} answers each call", timeouts)
+    demand.("answers each call", errors, &(&1 == []))
     demand.("keeps its pid", new.pid, &(&1 == old.pid or restarts?(plan, round, old)))
   end
 

@@ -1,5 +1,5 @@
 defmodule Chaos.Crashes.Script do
-  @moduledoc "Plays the class `crashes`. A demand that is not met is recorded as a stall."
+  @moduledoc "Plays the class `crashes`."
   @behaviour Chaos.Driver
   import Chaos.Crashes.Bystanders, only: [ask: 2, call: 2, call: 3]
   alias Chaos.{Await, Cluster, Journal}
@@ -45,7 +45,7 @@ defmodule Chaos.Crashes.Script do
   defp play(plan, round, counters) do
     Journal.record(:step, round)
 
-    Bystanders.during(plan, round, counters, fn counters ->
+    faults = fn counters ->
       witness = Enum.find(counters, &(&1.kind == :cpp_server and &1.member == round.member))
       monitor = Process.monitor(witness.pid)
 
@@ -65,7 +65,16 @@ defmodule Chaos.Crashes.Script do
       await_death(round, @limit_ms)
       settle(plan)
       ask(:remove_child, [round.supervisor, round.id])
-    end)
+    end
+
+    Bystanders.during(plan, round, counters, faults, fn -> revive(plan, round) end)
+  end
+
+  # The process may still be in its loop.
+  defp revive(plan, round) do
+    File.rm(trigger(round))
+    for %{os_pid: os_pid} <- faults(round), do: System.shell("kill -KILL #{os_pid} 2>&1")
+    settle(plan)
   end
 
   defp start(%{victim: :child, id: id} = round) do
@@ -85,7 +94,7 @@ defmodule Chaos.Crashes.Script do
 
   defp provoke(round), do: call(round, @requests[round.place], timeout_ms(round))
 
-  defp timeout_ms(round), do: if(round.fault == :loop, do: 500, else: 10_000)
+  defp timeout_ms(round), do: if(round.fault == :loop, do: 500, else: Await.deadline_ms())
 
   # Crashes
 
@@ -154,7 +163,13 @@ defmodule Chaos.Crashes.Script do
   end
 
   defp check_exit(plan, round, monitor) do
-    reason = receive(do: ({:DOWN, ^monitor, _, _, reason} -> reason), after: (5000 -> :alive))
+    reason =
+      receive do
+        {:DOWN, ^monitor, _, _, reason} -> reason
+      after
+        Await.deadline_ms() -> :alive
+      end
+
     replaced? = round.fault == :loop and plan.layout == :servers
 
     demand(round, "another server ends with the right reason", reason, fn reason ->

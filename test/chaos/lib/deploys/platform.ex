@@ -8,7 +8,6 @@ defmodule Chaos.Deploys.Platform do
 
   @graceful [:roll, :rename, :blue_green, :scale, :job, :recreate]
   @ready_limit_ms 60_000
-  @probe_period_ms 50
   # This is longer than the default leave timeout.
   @grace_period_ms 45_000
 
@@ -83,22 +82,22 @@ defmodule Chaos.Deploys.Platform do
   @doc "Each BEAM node gets traffic from the moment at which it is ready."
   @spec await_ready([Pod.t()], map()) :: [Pod.t()]
   def await_ready(pods, plan) do
-    probe(pods, System.monotonic_time(:millisecond) + @ready_limit_ms + div(plan.states, 2))
-    pods
+    Await.within(@ready_limit_ms + div(plan.states, 2), "the pods are ready", fn ->
+      with [] <- Enum.flat_map(pods, &probe/1), do: {:ok, pods}
+    end)
   end
 
-  defp probe(pods, deadline) do
-    {ready, waiting} =
-      pods |> Enum.map(&{&1, Pod.readiness(&1)}) |> Enum.split_with(&match?({_, :ok}, &1))
+  defp probe(pod) do
+    case {Pod.readiness(pod), Cluster.running?(pod.node)} do
+      {:ok, _running?} ->
+        if pod.kind == :beam, do: Traffic.add(pod.node)
+        []
 
-    for {%{kind: :beam, node: node}, :ok} <- ready, do: Traffic.add(node)
+      {why, true} ->
+        [{pod.node, why}]
 
-    with [{pod, why} | _] <- waiting do
-      if System.monotonic_time(:millisecond) > deadline or not Cluster.running?(pod.node),
-        do: Await.give_up("#{pod.node} is ready", why)
-
-      Process.sleep(@probe_period_ms)
-      probe(Enum.map(waiting, &elem(&1, 0)), deadline)
+      {why, false} ->
+        Await.give_up("#{pod.node} is ready", why)
     end
   end
 

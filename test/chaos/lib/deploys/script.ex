@@ -1,7 +1,7 @@
 defmodule Chaos.Deploys.Script do
-  @moduledoc "Takes the README's release through many deploys under load, up to the first failure."
+  @moduledoc "Takes the README's release through many deploys under load, up to the first stall."
   @behaviour Chaos.Driver
-  alias Chaos.{Archive, Await, Cluster}
+  alias Chaos.{Archive, Await, Cluster, Rescue}
   alias Chaos.Deploys.{Growth, Platform, Pod, Traffic}
 
   # A ring may remember recent departures.
@@ -20,8 +20,12 @@ defmodule Chaos.Deploys.Script do
     pods = Platform.found(Enum.map(kinds, &Pod.new/1), plan)
     fill(plan, hd(pods))
 
-    {samples, pods} = Enum.map_reduce(schedule(plan), pods, &deploy(&1, &2, plan))
-    check(Traffic.sweep(plan, :all), [:wrong, :failed])
+    deploys = fn -> Enum.map_reduce(schedule(plan), pods, &deploy(&1, &2, plan)) end
+    result = Rescue.attempt(plan, deploys)
+    check(Traffic.sweep(plan, :all))
+    Rescue.stop_if_aborted()
+
+    {samples, pods} = result
     IO.puts("All #{plan.states} counters have their values.")
     check_growth(samples)
     check_names(pods)
@@ -42,7 +46,7 @@ defmodule Chaos.Deploys.Script do
   defp fill(plan, pod) do
     Archive.write_backup("backup", Pages, Stream.map(1..plan.states, &{&1, %{value: &1}}))
 
-    case Cluster.command(plan.build, pod.node, ~w(restore --timeout 60s backup)) do
+    case Cluster.command(plan.build, pod.node, ~w(restore --timeout 120s backup)) do
       :ok -> File.rm!("backup")
       failure -> Await.give_up("the servers are stored", failure)
     end
@@ -55,7 +59,11 @@ defmodule Chaos.Deploys.Script do
     IO.write("#{Time.truncate(Time.utc_now(), :millisecond)} #{total} #{label}: ")
 
     deploy = fn -> kind |> Platform.deploy(before, plan) |> Platform.await_ready(plan) end
-    {{us, pods}, during} = Traffic.during(plan, fn -> :timer.tc(deploy) end)
+    {result, during} = Traffic.during(plan, fn -> Rescue.survive(fn -> :timer.tc(deploy) end) end)
+    check(during)
+    Rescue.stop_if_aborted()
+
+    {us, pods} = result
     times = for {:ok, ms} <- during, do: ms
 
     IO.puts(
@@ -63,8 +71,8 @@ defmodule Chaos.Deploys.Script do
         "the slowest in #{Enum.max([0 | times])} ms"
     )
 
-    check(during, if(Platform.graceful?(kind), do: [:wrong, :failed], else: [:wrong]))
-    check(Traffic.sweep(plan, :busy), [:wrong, :failed])
+    for {:failed, text} <- during, Platform.graceful?(kind), do: Await.late("a call succeeds", text)
+    check(Traffic.sweep(plan, :busy))
 
     memory =
       for pod <- pods,
@@ -85,9 +93,9 @@ defmodule Chaos.Deploys.Script do
     "#{age} #{pod.kind} node that started #{if pod.inherits?, do: "with data", else: "empty"}"
   end
 
-  defp check(outcomes, forbidden) do
-    texts = for {verdict, text} <- outcomes, verdict in forbidden, do: text
-    if texts != [], do: Await.give_up("each call gets the right reply", Enum.take(texts, 10))
+  defp check(outcomes) do
+    wrong = for {:wrong, text} <- outcomes, do: text
+    Await.demand("each call gets the right reply", Enum.take(wrong, 10), &(&1 == []))
   end
 
   defp check_growth(samples) do

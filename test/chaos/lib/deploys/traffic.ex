@@ -4,7 +4,7 @@ defmodule Chaos.Deploys.Traffic do
   BEAM node, with the default timeout and no retry. A tenth of its calls go to any stored server,
   and the others to a few busy ones.
   """
-  alias Chaos.Callers
+  alias Chaos.{Await, Callers}
   alias Chaos.Deploys.Tally
 
   @callers 8
@@ -33,16 +33,23 @@ defmodule Chaos.Deploys.Traffic do
     {result, List.flatten(outcomes)}
   end
 
-  @doc "Increments the `:busy` counters, or reads `:all`. Returns each caller's first failure."
+  @doc "Increments the `:busy` counters, or reads `:all`. Returns each caller's first wrong reply."
   @spec sweep(map(), :busy | :all) :: [outcome()]
   def sweep(plan, scope) do
     for ids <- ids_by_caller(plan) do
       {ids, request} = if scope == :busy, do: {busy(ids), :increment}, else: {ids, :get}
-      failures = ids |> Stream.flat_map(&call(&1, request)) |> Stream.reject(&match?({:ok, _}, &1))
-      Task.async(Enum, :take, [failures, 1])
+      wrong = ids |> Stream.map(&insist(&1, request)) |> Stream.filter(&match?({:wrong, _}, &1))
+      Task.async(Enum, :take, [wrong, 1])
     end
     |> Task.await_many(:infinity)
     |> Enum.concat()
+  end
+
+  defp insist(id, request) do
+    Await.within(0, "a settled ring answers", fn ->
+      with [{verdict, _} = outcome] when verdict in [:ok, :wrong] <- call(id, request),
+           do: {:ok, outcome}
+    end)
   end
 
   defp ids_by_caller(plan),

@@ -53,7 +53,7 @@ defmodule Chaos.Archive do
   def audit(plan, member) do
     findings =
       Await.copied(plan, "the stored states are read", fn ->
-        Cluster.call(member, __MODULE__, :findings, [plan.states], Await.copy_limit_ms(plan))
+        Cluster.call(member, __MODULE__, :findings, [plan.states])
       end)
 
     Journal.record(:audit, [member: member] ++ findings)

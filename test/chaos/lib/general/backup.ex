@@ -52,9 +52,10 @@ defmodule Chaos.Backup do
     end
   end
 
-  defp command(plan, member, [name | _] = arguments),
-    do:
-      Await.within(0, "a #{name} succeeds", fn ->
-        Cluster.command(plan.build, member, arguments)
-      end)
+  defp command(plan, member, [name | arguments]) do
+    line = [name, "--timeout", "#{Await.deadline_ms()}ms" | arguments]
+
+    with {_output, _status} = failure <- Cluster.command(plan.build, member, line),
+         do: Await.give_up("a #{name} succeeds", failure)
+  end
 end

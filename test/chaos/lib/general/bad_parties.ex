@@ -35,26 +35,15 @@ defmodule Chaos.BadParties do
   def inject(_plan, %{type: :slow_replies, members: [member]}) do
     callers =
       for id <- ids(member, :slow, 5) do
-        call = fn -> Chaos.Pulses.call(:a, id, {:reply_after, 1500}) end
-        Task.async(fn -> for _ <- 1..4, do: Await.expect(0, "a deferred reply arrives", call) end)
+        call = fn _ -> Chaos.Pulses.demand_reply("a reply arrives", id, {:reply_after, 1500}) end
+        Task.async(Enum, :each, [1..4, call])
       end
 
     Process.put(:slow_callers, callers)
   end
 
-  def inject(_plan, %{type: :burst, members: [member]}) do
-    Cluster.call(:a, Chaos.Pulse, :broadcast, [@burst_ids])
-    large = {:pad, String.duplicate("x", 1_000_000)}
-    call = &Await.expect(0, "a large call waits", fn -> Chaos.Pulses.call(:a, &1, large) end)
-
-    ids(member, :large, 30)
-    |> Enum.map(&Task.async(fn -> call.(&1) end))
-    |> Task.await_many(:infinity)
-
-    Await.within(30_000, "each cast of a burst arrives", fn ->
-      with @burst_ids <- length(Path.wildcard("pulses/0-*")), do: :ok
-    end)
-  end
+  def inject(_plan, %{type: :burst, members: [member]}),
+    do: Chaos.StallMeter.watch(&burst(member, &1))
 
   # Ever smaller messages leave no room in the backlog of the member's pulse.
   def inject(_plan, %{type: :dead_target, members: [member], form: form}) do
@@ -108,13 +97,31 @@ defmodule Chaos.BadParties do
   def undo(%{type: :slow_replies}), do: Task.await_many(Process.delete(:slow_callers), :infinity)
   def undo(_event), do: :ok
 
+  defp burst(member, stalled?) do
+    Cluster.call(:a, Chaos.Pulse, :broadcast, [@burst_ids])
+    large = {:pad, String.duplicate("x", 1_000_000)}
+    call = &Chaos.Pulses.demand_reply("a large call waits", &1, large)
+
+    ids(member, :large, 30)
+    |> Enum.map(&Task.async(fn -> call.(&1) end))
+    |> Task.await_many(:infinity)
+
+    # A member that the others have given up drops its queued casts.
+    Await.within(30_000, "each cast of a burst arrives", fn ->
+      arrived = length(Path.wildcard("pulses/0-*"))
+      if arrived == @burst_ids or stalled?.(), do: :ok, else: arrived
+    end)
+  end
+
   defp ids(member, label, count),
     do: Cluster.owned(:a, Pulses, member, Stream.map(1..10_000, &{label, &1}), count)
 
-  defp post(:timer, id, message), do: Chaos.Pulses.call(:a, id, {:by_timer, message})
+  defp post(:timer, id, message), do: post(id, {:by_timer, message})
 
   defp post(:message, {_label, number} = id, message),
-    do: Chaos.Pulses.call(:a, {:sender, rem(number, 20)}, {:by_message, id, message})
+    do: post({:sender, rem(number, 20)}, {:by_message, id, message})
+
+  defp post(id, request), do: Chaos.Pulses.call(:a, id, request, Await.deadline_ms())
 
   defp entries(id), do: List.wrap(Cluster.call(:a, :supervisorring_messages, :list, [Pulses, id]))
 

@@ -44,8 +44,8 @@ defmodule Chaos.Clients do
   @spec expect_replies([atom()], non_neg_integer()) :: term()
   def expect_replies(members, limit_ms \\ 0) do
     for id <- Enum.map(members, &Pulses.id/1) do
-      Await.expect(limit_ms, "the Elixir client is served", fn -> Pulses.call(@beam, id, :save) end)
-      Await.expect(limit_ms, "the C++ client is served", fn -> call_from_cpp(id) end)
+      Await.within(limit_ms, "the Elixir client is served", fn -> Pulses.call(@beam, id, :save) end)
+      Await.within(limit_ms, "the C++ client is served", fn -> call_from_cpp(id) end)
     end
   end
 

@@ -18,21 +18,15 @@ defmodule Chaos.Deploy do
     context = %{plan: plan, round: round, limit_ms: limit_ms}
     [first | rest] = steps(event, round)
     step(first, context)
-    Process.put(__MODULE__, Task.async(fn -> run(rest, context) end))
+    Process.put(__MODULE__, Task.async(Enum, :each, [rest, &step(&1, context)]))
     :ok
   end
 
   @doc "Waits for the end of the deploy, if one is under way."
   @spec finish() :: :ok
   def finish do
-    task = Process.delete(__MODULE__)
-    if task && Task.await(task, :infinity) == :stalled, do: throw(:stalled), else: :ok
-  end
-
-  defp run(steps, context) do
-    Enum.each(steps, &step(&1, context))
-  catch
-    :stalled -> :stalled
+    with %Task{} = task <- Process.delete(__MODULE__), do: Task.await(task, :infinity)
+    :ok
   end
 
   defp steps(%{type: type, members: old, newcomers: new}, round) do

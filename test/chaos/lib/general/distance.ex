@@ -48,7 +48,7 @@ defmodule Chaos.Distance do
     # The delay is the same in both directions, so the only BEAM of a pair asks the other member.
     {asker, member} = if asker, do: {asker, member}, else: {member, hd(plan.members -- [member])}
     ask_epmd = [:net_adm, :names, [to_charlist(Member.address(member))]]
-    {us, {:ok, _names}} = Cluster.call(asker, :timer, :tc, ask_epmd, 15_000)
+    {us, {:ok, _names}} = Cluster.call(asker, :timer, :tc, ask_epmd)
 
     if us < 1000 * round_trip_ms, do: raise("#{member} answered #{asker} in only #{us} us")
   end

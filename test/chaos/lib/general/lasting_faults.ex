@@ -28,17 +28,20 @@ defmodule Chaos.LastingFaults do
   def inject(%{type: :lost_replies}), do: :ok
 
   def inject(%{type: :busy_states}) do
-    load = fn -> with [] <- Cluster.call(:a, Heavy, :load, [], :infinity), do: :ok end
-    Await.expect(0, "the large states are saved", load)
+    load = fn ->
+      miscounted = Cluster.call(:a, Heavy, :load, [], :infinity)
+      Await.demand("each large state counts its calls", miscounted, &(&1 == []))
+    end
+
+    load.()
     File.touch!("busy")
-    Process.put(Heavy, Task.async(Await, :expect, [0, "each large state counts its calls", load]))
+    Process.put(Heavy, Task.async(load))
   end
 
   @spec watch(map(), struct()) :: term()
   def watch(plan, %{events: [%{type: :broken_links} = event | _]} = round) do
     Process.sleep(@serves_within_ms)
     running = round.members -- Round.targets(round, [:stop])
-    ready = Enum.filter(running ++ Round.newcomers(round), &Cluster.ready?(plan, &1))
 
     possible? =
       Enum.any?(
@@ -46,10 +49,12 @@ defmodule Chaos.LastingFaults do
         &(linked?(&1, event) and Round.keeps_authority?(round, &1))
       )
 
-    Await.expect(0, "the ready members are a quorum that is fully connected", fn ->
-      served? = Round.may_have_quorum?(round, ready) or not possible?
-      if served? and linked?(ready, event), do: :ok, else: ready
-    end)
+    ready =
+      Await.within(0, "the ready members are a quorum that is fully connected", fn ->
+        ready = Enum.filter(running ++ Round.newcomers(round), &Cluster.ready?(plan, &1))
+        served? = Round.may_have_quorum?(round, ready) or not possible?
+        if served? and linked?(ready, event), do: {:ok, ready}, else: ready
+      end)
 
     if ready != [], do: Clients.expect_replies(round.members)
     Pulses.expect_replies(ready, round.members, event.watch_ms)
@@ -81,7 +86,7 @@ defmodule Chaos.LastingFaults do
   @spec recover(map(), struct()) :: term()
   def recover(plan, round) do
     if Round.has?(round, [:broken_links]) and not Round.has?(round, [:stop]) do
-      Await.expect(@returns_within_ms, "all members are back after the repair", fn ->
+      Await.within(@returns_within_ms, "all members are back after the repair", fn ->
         with [] <- Enum.reject(round.members, &Cluster.ready?(plan, &1)), do: :ok
       end)
     end

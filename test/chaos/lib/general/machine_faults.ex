@@ -82,8 +82,10 @@ defmodule Chaos.MachineFaults do
     end
   end
 
-  defp silent_children(plan, member),
-    do: Cluster.call(member, Chaos.Load, :probe, [plan.children, :call, 0, :short])
+  defp silent_children(plan, member) do
+    until = Journal.now() + 1000 * @limit_ms
+    Cluster.call(member, Chaos.Load, :probe, [plan.children, :call, until, :doubling])
+  end
 
   # No process may outlive another and save something on that news.
   defp cut_power(members) do
@@ -92,7 +94,7 @@ defmodule Chaos.MachineFaults do
   end
 
   defp expect_not_ready(plan, member, cause) do
-    Await.expect(@limit_ms, "a member is not ready because of its #{cause}", fn ->
+    Await.within(@limit_ms, "a member is not ready because of its #{cause}", fn ->
       Process.sleep(400)
 
       case Cluster.ready(plan, member) do

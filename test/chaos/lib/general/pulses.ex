@@ -35,19 +35,27 @@ defmodule Chaos.Pulses do
   @spec id(atom()) :: integer()
   def id(member), do: Process.get({__MODULE__, member})
 
-  @doc "Makes a call with the default timeout."
-  @spec call(atom(), term(), term()) :: term()
-  def call(caller, id, request) do
-    call = fn -> Cluster.call(caller, Supervisorring, :call, [Pulses, id, request], 10_000) end
+  @spec call(atom(), term(), term(), timeout()) :: term()
+  def call(caller, id, request, timeout_ms \\ 5000) do
+    arguments = [Pulses, id, request, timeout_ms]
+    call = fn -> Cluster.call(caller, Supervisorring, :call, arguments, 2 * timeout_ms) end
     Cluster.record_outcome(caller, id, call, &(&1 == :ok))
   end
 
+  @doc "Makes a call that must not fail, however long it takes. It is late after five seconds."
+  @spec demand_reply(String.t(), term(), term()) :: :ok
+  def demand_reply(what, id, request) do
+    {us, result} = :timer.tc(fn -> call(:a, id, request, Await.deadline_ms()) end)
+    if us > 5_000_000, do: Await.late(what, ms: div(us, 1000))
+    Await.demand(what, result, &(&1 == :ok))
+  end
+
   @doc "Expects two more ticks of each member's pulse, and their arrival at the others."
-  @spec expect_beats([atom()], pos_integer()) :: :ok | :stalled
+  @spec expect_beats([atom()], pos_integer()) :: :ok
   def expect_beats(members, limit_ms) do
     goals = for from <- members, to <- members, do: {from, to, count(from, from) + 2}
 
-    Await.expect(limit_ms + 2 * @period_ms, "timers and messages go on", fn ->
+    Await.within(limit_ms + 2 * @period_ms, "timers and messages go on", fn ->
       with [] <- Enum.filter(goals, fn {from, to, goal} -> count(from, to) < goal end), do: :ok
     end)
   end
@@ -77,7 +85,7 @@ defmodule Chaos.Pulses do
 
   defp save(caller, id) do
     Process.sleep(400)
-    Await.expect(0, "a server that no fault concerns replies", fn -> call(caller, id, :save) end)
+    Await.within(0, "a server that no fault concerns replies", fn -> call(caller, id, :save) end)
   end
 
   defp repeat(until, step),

@@ -2,7 +2,7 @@ defmodule Chaos.General.Script do
   @moduledoc "Plays the rounds of the general class, of the scenarios and of an upgrade."
   @behaviour Chaos.Driver
   alias Chaos.{Archive, Await, BadChildren, Child, Cluster, Disk, Event, Journal, Load}
-  alias Chaos.{Backup, BadParties, LastingFaults, MachineFaults, Member, Pulses, Round}
+  alias Chaos.{Backup, BadParties, LastingFaults, MachineFaults, Member, Pulses, Rescue, Round}
   alias Chaos.General.Setup
 
   @impl true
@@ -16,6 +16,7 @@ defmodule Chaos.General.Script do
     System.put_env("CHAOS_C_NODES_FIRST", "#{plan[:c_nodes_first]}")
     Chaos.Distance.start(plan, everyone(plan))
     Chaos.HealthSamples.start(everyone(plan))
+    for member <- everyone(plan), not Member.beam?(member), do: Chaos.StallMeter.start(member)
 
     for round <- plan.rounds,
         member <- Round.targets(round, [:full_disk]),
@@ -23,15 +24,14 @@ defmodule Chaos.General.Script do
 
     holders = boot(plan)
     Chaos.Distance.watch(plan)
-    Enum.reduce(plan.rounds, holders, &play(plan, %{&1 | holders: &2}))
+    Rescue.attempt(plan, fn -> play_rounds(plan, holders) end, fn -> revive(plan) end)
 
-    [first | _] = members = Round.members_after(List.last(plan.rounds))
-    load(members, false)
-    if plan[:scenarios], do: Pulses.expect_beats(plan.members, 30_000)
-    Process.sleep(300)
-    Await.replies(first, plan.children, :read)
-    Archive.audit(plan, first)
-    Chaos.Bank.audit(plan, first)
+    # One audit that stalls must not keep the others from finding a loss.
+    first = plan |> running() |> Enum.find(&Member.beam?/1)
+    Rescue.survive(fn -> Await.replies(first, plan.children, :read) end)
+    Rescue.survive(fn -> Archive.audit(plan, first) end)
+    Rescue.survive(fn -> Chaos.Bank.audit(plan, first) end)
+    Rescue.stop_if_aborted()
     Journal.record(:finished, [])
 
     # The restore of a backup kills all members, which is no part of their history.
@@ -40,6 +40,27 @@ defmodule Chaos.General.Script do
   end
 
   defp everyone(plan), do: Enum.uniq(plan.members ++ Enum.flat_map(plan.rounds, &Round.newcomers/1))
+
+  defp running(plan), do: plan |> everyone() |> Enum.filter(&Cluster.running?/1) |> Enum.sort()
+
+  defp play_rounds(plan, holders) do
+    Enum.reduce(plan.rounds, holders, &play(plan, %{&1 | holders: &2}))
+    load(Round.members_after(List.last(plan.rounds)), false)
+    if plan[:scenarios], do: Pulses.expect_beats(plan.members, 30_000)
+    Process.sleep(300)
+  end
+
+  # The round ends only if the ring gets ready, since its faults excuse stale reads until then.
+  defp revive(plan) do
+    round = with %{healing: nil} = open <- Process.get(Round), do: mark(open, :healing)
+    with_data = Enum.filter(everyone(plan), &(Path.wildcard("data/#{&1}/*") != []))
+    for member <- with_data -- running(plan), do: Setup.start(plan, member, plan.build, with_data)
+
+    load(running(plan), false)
+    for member <- running(plan), do: Cluster.call(member, :supervisorring, :undrain, [])
+    Await.ready(plan, running(plan))
+    with %{ended: nil} <- round, do: mark(round, :ended)
+  end
 
   defp boot(%{members: [first | _] = members} = plan) do
     founders =
@@ -111,6 +132,7 @@ defmodule Chaos.General.Script do
   defp mark(round, phase) do
     round = Map.replace!(round, phase, Journal.now())
     Journal.record(:round, round: round)
+    Process.put(Round, round)
     round
   end
 
@@ -147,9 +169,11 @@ defmodule Chaos.General.Script do
     do: LastingFaults.watch(plan, round)
 
   defp hold(%{class: :isolation}, %{hold: :watch} = round), do: BadParties.watch(round)
+  defp hold(plan, %{hold: {:planted, ending}}), do: Chaos.PlantedLoss.play(plan, ending)
   defp hold(_plan, round), do: Process.sleep(round.hold)
 
   defp settle(plan, members) do
+    began = Journal.now()
     Await.membership(plan, members)
     Await.ready(plan, members)
     load(members, true)
@@ -160,7 +184,7 @@ defmodule Chaos.General.Script do
     Enum.each(members, &record_counter/1)
     BadChildren.await_listed(plan, hd(members))
     Await.handoffs(members)
-    Await.placement(plan, members)
+    tap(Await.placement(plan, members), fn _ -> Journal.record(:settled, began: began) end)
   end
 
   defp load(members, enabled?) do

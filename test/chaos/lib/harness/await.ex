@@ -1,12 +1,17 @@
 defmodule Chaos.Await do
   @moduledoc """
-  Waits for the ring to make progress. A wait that takes more than 15 seconds is recorded as a
-  stall, and throws `:stalled` if the run cannot continue.
+  Waits for the ring to make progress. Each wait has a promised time, by default 15 seconds. One
+  that takes longer is recorded as *late*, which fails only a timed run. One that misses the
+  deadline of two minutes is a *stall*, after which `Chaos.Rescue` takes over.
   """
   alias Chaos.{App, Child, Cluster, Journal, Load, Member, Voters}
 
   @limit_ms 15_000
+  @deadline_ms 120_000
   @states_per_ms 4
+
+  @doc "Returns the time after which no machine is slow enough to excuse a missing result."
+  def deadline_ms, do: @deadline_ms
 
   @doc "Polls until `check` returns `:ok` or `{:ok, value}`. Any other result says what is amiss."
   def until(what, check), do: within(@limit_ms, what, check)
@@ -14,29 +19,31 @@ defmodule Chaos.Await do
   @doc "The same for a wait that may include a copy of the store, which gets more time."
   def copied(plan, what, check), do: within(copy_limit_ms(plan), what, check)
 
-  def within(limit_ms, what, check), do: poll(what, check, :progress, deadline(limit_ms))
-
-  @doc "As `within/3`, but the run goes on after a stall."
-  def expect(limit_ms, what, check) do
-    within(limit_ms, what, check)
-  catch
-    :stalled -> :stalled
+  @doc "The same with another promised time. With 0, the first attempt should succeed."
+  def within(limit_ms, what, check, rule \\ :progress) do
+    # A few waits are promised more than a minute, such as the copy of a large store.
+    deadline = after_ms(max(@deadline_ms, 2 * limit_ms))
+    wait = %{what: what, rule: rule, began: Journal.now(), deadline: deadline}
+    poll(Map.put(wait, :promised, after_ms(limit_ms)), check, nil)
   end
 
-  @doc "Records a stall at once unless what was seen is right. The run goes on."
+  @doc "Records a violation of safety unless what was seen is right. The run goes on."
   def demand(what, seen, right?),
-    do: expect(0, what, fn -> if right?.(seen), do: :ok, else: {:seen, seen} end)
+    do: if(right?.(seen), do: :ok, else: Journal.record(:unmet, what: what, seen: seen))
 
-  @doc "Records a stall, and ends the run."
+  @doc "Records that something has timed out, and so has an unknown outcome. The run goes on."
+  def late(what, seen), do: Journal.record(:late, rule: :progress, what: what, seen: seen)
+
+  @doc "Records a stall, and ends the faults."
   def give_up(what, seen, rule \\ :progress) do
     Journal.record(:stall, rule: rule, what: what, seen: seen)
-    throw(:stalled)
+    exit({:shutdown, :stalled})
   end
 
-  @doc "Expects a warning or an error with that word in the log of one of the members."
+  @doc "Waits for a warning or an error with that word in the log of one of the members."
   def warning(members, word, what) do
     logged? = &Cluster.logged?(&1, ~r/\[(warning|error)\].*#{word}/)
-    expect(@limit_ms, what, fn -> if Enum.any?(members, logged?), do: :ok, else: :nothing end)
+    until(what, fn -> if Enum.any?(members, logged?), do: :ok, else: :nothing end)
   end
 
   def copy_limit_ms(plan), do: @limit_ms + div(plan.states, @states_per_ms)
@@ -59,7 +66,7 @@ defmodule Chaos.Await do
 
   def exited(members, limit_ms \\ @limit_ms) do
     check = fn -> with [] <- Enum.filter(members, &Cluster.running?/1), do: :ok end
-    poll("the stopped members exit", check, 6, deadline(limit_ms))
+    within(limit_ms, "the stopped members exit", check, 6)
   end
 
   @doc "Waits until every member sees all others up and, under `quorum`, the right voters."
@@ -113,18 +120,29 @@ defmodule Chaos.Await do
     until("the handoffs end", fn -> Enum.find_value(members, :ok, &open_handoffs/1) end)
   end
 
-  @doc "Waits until each child has answered a `:call` or `:read` from the member."
+  @doc """
+  Waits until each child has answered a `:call` or `:read` from the member. With `:doubling`
+  timeouts, the children have queues that grow until the fault ends, so they can only be late.
+  """
   def replies(member, children, operation, timeouts \\ :short) do
     what = "the child replies to #{member}"
-    arguments = [children, operation, deadline(), timeouts]
+    late = silent(member, children, operation, @limit_ms, timeouts)
 
-    case Cluster.call(member, Load, :probe, arguments, 2 * @limit_ms) do
-      {:error, reason} ->
-        Journal.record(:stall, rule: :progress, what: what, seen: reason)
+    for %{id: id} <- late,
+        do: Journal.record(:late, rule: :progress, what: what, caller: member, id: id)
 
-      ids ->
-        for id <- ids,
-            do: Journal.record(:stall, rule: :progress, what: what, caller: member, id: id)
+    with :short <- timeouts,
+         [_ | _] <- late,
+         [_ | _] = lost <- silent(member, late, operation, @deadline_ms - @limit_ms, :doubling),
+         do: give_up(what, Enum.map(lost, & &1.id))
+  end
+
+  defp silent(member, children, operation, limit_ms, timeouts) do
+    arguments = [children, operation, after_ms(limit_ms), timeouts]
+
+    case Cluster.call(member, Load, :probe, arguments, limit_ms + @deadline_ms) do
+      {:error, reason} -> give_up("#{member} probes the children", reason)
+      ids -> Enum.filter(children, &(&1.id in ids))
     end
   end
 
@@ -151,22 +169,29 @@ defmodule Chaos.Await do
     end
   end
 
-  defp deadline(limit_ms \\ @limit_ms), do: Journal.now() + limit_ms * 1000
+  defp after_ms(ms), do: Journal.now() + ms * 1000
 
-  defp poll(what, check, rule, deadline) do
-    case {check.(), Journal.now() > deadline} do
-      {:ok, _} ->
-        :ok
+  # `overdue` is nil, or holds the first result that was amiss after the promised time.
+  defp poll(wait, check, overdue) do
+    case check.() do
+      :ok ->
+        conclude(wait, overdue, :ok)
 
-      {{:ok, value}, _} ->
-        value
+      {:ok, value} ->
+        conclude(wait, overdue, value)
 
-      {_seen, false} ->
+      seen ->
+        if Journal.now() > wait.deadline, do: give_up(wait.what, seen, wait.rule)
+        overdue = overdue || if(Journal.now() > wait.promised, do: [seen: seen])
         Process.sleep(100)
-        poll(what, check, rule, deadline)
-
-      {seen, true} ->
-        give_up(what, seen, rule)
+        poll(wait, check, overdue)
     end
+  end
+
+  defp conclude(wait, overdue, value) do
+    if overdue,
+      do: Journal.record(:late, [rule: wait.rule, what: wait.what, began: wait.began] ++ overdue)
+
+    value
   end
 end

@@ -86,11 +86,12 @@ defmodule Chaos.Cluster do
 
   def running?(member), do: Process.whereis(member) != nil
   def logged?(member, pattern), do: File.read!("#{member}.log") =~ pattern
-  def status(member), do: call(member, :supervisorring, :status, [])
+  # Scripts poll this, also on members that are paused.
+  def status(member), do: call(member, :supervisorring, :status, [], 3000)
   def ready(plan, member), do: command(plan.build, member, ["ready"])
   def ready?(plan, member), do: ready(plan, member) == :ok
 
-  def call(member, module, function, arguments, timeout \\ 3000) do
+  def call(member, module, function, arguments, timeout \\ Chaos.Await.deadline_ms()) do
     :erpc.call(Member.node_name(member), module, function, arguments, timeout)
   catch
     _class, reason -> {:error, reason}

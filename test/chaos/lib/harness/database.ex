@@ -49,6 +49,15 @@ defmodule Chaos.Database do
     start_standby()
   end
 
+  @doc "Starts the server and the poolers again, if a fault has left them dead."
+  def revive(plan) do
+    dead? = &(Process.get({__MODULE__, &1}) == nil)
+    if dead?.(primary()), do: recover(plan, :kill_database)
+
+    if has?(plan, :restart_pooler) and dead?.(primary() + @to_pooler),
+      do: recover(plan, :restart_pooler)
+  end
+
   @doc """
   Waits until the members have reconnected and checked their claims, which they do within half a
   second. Only then does a holder know of an epoch that a failed handoff took.

@@ -23,6 +23,11 @@ defmodule Chaos.Machine do
     :ok = File.open!(controls(name), [:read, :write, :raw], &:file.pwrite(&1, writes))
   end
 
+  @doc "Corrects the clock, and ends the faults of the disk."
+  @spec repair(atom()) :: :ok
+  def repair(name),
+    do: set(name, for({field, _index} <- @fields, field != :is_volatile, do: {field, 0}))
+
   @spec get(atom(), atom()) :: integer()
   def get(name, field) do
     <<value::64-signed-native>> = binary_part(File.read!(controls(name)), 8 * @fields[field], 8)

@@ -3,7 +3,7 @@ defmodule Chaos.Newcomers.Releases do
   Rolls flawed releases out under traffic, and back. Like a platform, it goes by readiness alone,
   and takes a member out of the traffic before it stops it.
   """
-  alias Chaos.{Await, Callers, Cluster, Journal, Machine, Member}
+  alias Chaos.{Await, Callers, Cluster, Journal, Machine, Member, Rescue}
   alias Chaos.Newcomers.{Setup, Shop}
 
   @limit_ms 40_000
@@ -15,11 +15,11 @@ defmodule Chaos.Newcomers.Releases do
 
   def play(plan) do
     for member <- plan.residents, child <- Shop.tree() do
-      {:ok, _} = Cluster.call(member, Supervisor, :start_child, [Chaos.App, child], @limit_ms)
+      {:ok, _} = Cluster.call(member, Supervisor, :start_child, [Chaos.App, child])
     end
 
     Await.ready(plan, plan.residents, @limit_ms)
-    :ok = Cluster.call(hd(plan.residents), Shop, :open, [plan.index_bytes], @limit_ms)
+    :ok = Cluster.call(hd(plan.residents), Shop, :open, [plan.index_bytes])
     serve(plan.residents, Shop.counters())
     for counter <- Shop.counters(), do: increment(counter, :none)
 
@@ -43,13 +43,17 @@ defmodule Chaos.Newcomers.Releases do
     end
 
     steps = List.duplicate(call, @callers)
-    {_, calls} = Callers.during(node(), steps, 1..80, fn -> roll_out(plan, release, try_out) end)
+    faults = fn -> Rescue.attempt(plan, fn -> roll_out(plan, release, try_out) end) end
+    {_, calls} = Callers.during(node(), steps, 1..80, faults)
 
     # The calls that a class has refused are repeated after the rollback.
     for {counter, key, {:error, {:bad_request, _}}} <- Enum.concat(calls),
         do: increment(counter, :none, key)
 
-    settle(plan)
+    # The counters are read even if their rows or timers never catch up.
+    Rescue.survive(fn -> settle(plan) end)
+    for {counter, {value, _, _}} <- audit(), do: Journal.record(:reading, id: counter, to: value)
+    Rescue.stop_if_aborted()
   end
 
   defp roll_out(plan, %{canary: member, flaw: flaw}, try_out) do
@@ -135,15 +139,9 @@ defmodule Chaos.Newcomers.Releases do
   defp settle(plan) do
     Await.ready(plan, members(), @limit_ms)
 
-    audits =
-      Await.within(@limit_ms, "each increment has its row, and its timer has fired once", fn ->
-        audits = audit()
-
-        with [] <- Enum.reject(audits, &match?({_, {same, same, same}}, &1)), do: {:ok, audits}
-      end)
-
-    for {counter, {value, _, _}} <- audits,
-        do: Journal.record(:reading, id: counter, to: value)
+    Await.within(@limit_ms, "each increment has its row, and its timer has fired once", fn ->
+      with [] <- Enum.reject(audit(), &match?({_, {same, same, same}}, &1)), do: :ok
+    end)
 
     Await.within(@limit_ms, "the index has its contents", fn ->
       with bytes when bytes == plan.index_bytes <- call(Shop, :call, [{Indexes, :index}, :size]),
@@ -154,7 +152,7 @@ defmodule Chaos.Newcomers.Releases do
   defp increment({supervisor, _id} = counter, flaw, key \\ System.unique_integer()) do
     options = if supervisor == Rooms, do: [], else: [idempotency_key: key]
     member = Enum.random(members())
-    reply = Cluster.call(member, Shop, :call, [counter, :increment, options], @limit_ms)
+    reply = Cluster.call(member, Shop, :call, [counter, :increment, options])
 
     has_left? = member not in members()
     Journal.record(:increment, id: counter, reply: reply, flaw: flaw, has_left?: has_left?)
@@ -162,7 +160,7 @@ defmodule Chaos.Newcomers.Releases do
   end
 
   defp call(module, function, arguments),
-    do: Cluster.call(hd(members()), module, function, arguments, @limit_ms)
+    do: Cluster.call(hd(members()), module, function, arguments)
 
   defp serve(members, counters), do: :persistent_term.put(__MODULE__, {members, counters})
   defp members, do: elem(:persistent_term.get(__MODULE__), 0)

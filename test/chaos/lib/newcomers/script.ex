@@ -4,7 +4,7 @@ defmodule Chaos.Newcomers.Script do
   its fate, and goes. The residents have to serve after each of those steps. The releases follow.
   """
   @behaviour Chaos.Driver
-  alias Chaos.{Await, Callers, Cluster, Journal, Member, Network}
+  alias Chaos.{Await, Callers, Cluster, Journal, Member, Network, Rescue}
   alias Chaos.Newcomers.{Plan, Releases, Setup}
 
   @compile {:no_warn_undefined, Supervisorring}
@@ -35,13 +35,18 @@ defmodule Chaos.Newcomers.Script do
     caller = List.last(plan.residents)
     call_all(caller, {:set, base})
 
+    visit = fn ->
+      moved = arrive(plan, round)
+      call_all(caller, :get)
+      moved = moved ++ meet_fate(plan, round)
+      depart(plan, round)
+      moved
+    end
+
+    # After a stall, the newcomer may have had any of the children.
     {moved, replies} =
       Callers.increment_during(caller, counters(), [:name, :via, :exec, :call], @timeout_ms, fn ->
-        moved = arrive(plan, round)
-        call_all(caller, :get)
-        moved = moved ++ meet_fate(plan, round)
-        depart(plan, round)
-        moved
+        with :aborted <- Rescue.attempt(plan, visit), do: counters()
       end)
 
     excused = if Plan.lossy?(round), do: moved, else: []
@@ -51,6 +56,8 @@ defmodule Chaos.Newcomers.Script do
       own = for {way, reply} <- replies[counter], is_integer(reply), do: {way, reply}
       Journal.record(:span, id: counter, from: base, to: value, replies: own, in_doubt: :any)
     end
+
+    Rescue.stop_if_aborted()
   end
 
   # Returns the children that the newcomer has got.
@@ -162,7 +169,8 @@ defmodule Chaos.Newcomers.Script do
   defp counters, do: for(id <- Setup.ids(), do: {Counters, id})
 
   defp call_all(member, request) do
-    arguments = [counters(), request, @timeout_ms]
+    # A `{:set, _}` that had timed out could still overtake later increments.
+    arguments = [counters(), request, if(request == :get, do: 5 * @timeout_ms, else: @limit_ms)]
 
     Await.within(@limit_ms, "all children answer", fn ->
       with [_ | _] = replies <- Cluster.call(member, Callers, :call_all, arguments, @limit_ms),

@@ -35,8 +35,11 @@ defmodule Chaos.ClientLoad do
 
     child = hd(plan.children)
 
-    for client <- [:elixir, Clients.open_cpp(names)],
-        do: {:state, _, _} = request(client, :call, child, :read)
+    for client <- [:elixir, Clients.open_cpp(names)] do
+      Await.within(0, "a new client is served", fn ->
+        with {:state, _, _} <- request(client, :call, child, :read), do: :ok
+      end)
+    end
 
     File.touch!(@served)
 

@@ -1,7 +1,9 @@
 defmodule Chaos.Heavy do
   @moduledoc "A server with a large state, of which each call changes a few bytes, and its load."
   use Supervisorring.Server
+  alias Chaos.Await
 
+  @answers_within_us 15_000_000
   @servers 100
   @callers 10
   @bytes 400_000
@@ -27,5 +29,11 @@ defmodule Chaos.Heavy do
     if wrong == [] and File.exists?("busy"), do: repeat(ids, counts), else: wrong
   end
 
-  defp count(ids), do: Enum.map(ids, &Supervisorring.call(Heavy, &1, :count, 15_000))
+  defp count(ids) do
+    for id <- ids do
+      {us, count} = :timer.tc(Supervisorring, :call, [Heavy, id, :count, Await.deadline_ms()])
+      if us > @answers_within_us, do: Await.late("a large state is saved", ms: div(us, 1000))
+      count
+    end
+  end
 end

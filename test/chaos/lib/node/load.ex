@@ -47,6 +47,7 @@ defmodule Chaos.Load do
   def init(plan) do
     :rand.seed(:exsss, :erlang.phash2({plan.seed, node()}))
     send(self(), :tick)
+    Chaos.StallMeter.start(Member.of(node()))
     {:ok, %{plan: plan, enabled?: plan[:busy] == true, focused: MapSet.new()}}
   end
 

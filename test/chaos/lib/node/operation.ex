@@ -108,6 +108,10 @@ defmodule Chaos.Operation do
     :exit, {reason, _call} -> {:exit, reason}
   end
 
+  @doc "Tells whether a result or an exit reason says that the caller has stopped waiting."
+  def timed_out?(result) when is_tuple(result), do: Enum.any?(Tuple.to_list(result), &timed_out?/1)
+  def timed_out?(result), do: result == :timeout
+
   @doc "Tells whether the operation returned what it returns in a ring where nothing happens."
   def expected?(name, result) do
     cond do

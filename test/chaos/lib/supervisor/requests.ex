@@ -8,7 +8,7 @@ defmodule Chaos.Supervisor.Requests do
 
   @oracle __MODULE__
   @ids for number <- 1..30, do: :"dynamic_#{number}"
-  @timeout_ms 20_000
+  @timeout_ms Await.deadline_ms()
 
   # No script leaves a child terminated, since the next change of the ring would start it.
   @scripts [
@@ -119,7 +119,7 @@ defmodule Chaos.Supervisor.Requests do
         do: {:remove_child, [:terminate_child, :delete_child]},
         else: {:ensure_started, [:start_child]}
 
-    Await.expect(30_000, "#{function} of #{id} succeeds", fn ->
+    Await.within(30_000, "#{function} of #{id} succeeds", fn ->
       with {:error, :not_found} when exists? <- ask(member, function, id, 0), do: :ok
     end)
 

@@ -4,7 +4,7 @@ defmodule Chaos.Supervisor.Script do
   child a new state, changes the ring at once, and waits until the right children run.
   """
   @behaviour Chaos.Driver
-  alias Chaos.{Await, Cluster, Journal, Member}
+  alias Chaos.{Await, Cluster, Journal, Member, Rescue}
   alias Chaos.Check.Supervision
   alias Chaos.Supervisor.{Pool, Requests, Ring}
 
@@ -107,15 +107,25 @@ defmodule Chaos.Supervisor.Script do
           member not in losers and not String.starts_with?("#{id}", "churn"),
           do: id
 
-    run = run |> change.() |> await()
-    Requests.call_children(Ring.of_kind(run.ring, [:beam, :c_node]))
+    faults = fn ->
+      run = run |> change.() |> await()
+      Requests.call_children(Ring.of_kind(run.ring, [:beam, :c_node]))
+      {run, settle(run)}
+    end
 
-    for %{id: id} = it <- settle(run), id in kept do
+    {run, found} =
+      with :aborted <- Rescue.attempt(run.plan, faults, fn -> Pool.set_condition(:sound) end) do
+        running = for member <- hosts(run.plan), Cluster.running?(member), do: {member, :unknown}
+        {run, instances(running)}
+      end
+
+    for %{id: id} = it <- found, id in kept do
       Journal.record(:state, id: id, member: it.member, value: it.value, expected: run.since)
     end
 
     upset? = upset?(run)
     if upset?, do: Journal.record(:upset, from: run.since)
+    Rescue.stop_if_aborted()
     %{run | exact: run.exact and not upset?}
   end
 

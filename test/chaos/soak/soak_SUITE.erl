@@ -13,13 +13,12 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 
 -define(SUP, soak).
 -define(CALLERS, 8).
 %% Of each caller.
 -define(CHILDREN, 25).
--define(SETTLE_MS, 60000).
 
 all() -> [no_rest].
 
@@ -82,12 +81,12 @@ fault({kill, Member}, Soak, Ring) ->
 fault({leave, Member}, Soak, Ring) ->
     Program = maps:get(program, maps:get(Member, Ring)),
     ring_cluster:signal(Program, "TERM"),
-    0 = ring_cluster:await_exit(Program, ?SETTLE_MS),
+    0 = ring_cluster:await_exit(Program),
     start(Soak, Member, maps:remove(Member, Ring));
 fault({guest, Member}, Soak, Ring) ->
     #{program := Guest, node := Node} = maps:get(Member, start(Soak, Member, Ring)),
     ok = in(stays(Ring), fun() -> erpc:call(Node, supervisorring, leave, [[forget]]) end),
-    0 = ring_cluster:await_exit(Guest, ?SETTLE_MS),
+    0 = ring_cluster:await_exit(Guest),
     Ring;
 fault(kill_program, _Soak, #{{beam, 2} := #{ask := Beam}} = Ring) ->
     [] = in(Beam, fun() -> os:cmd("kill -KILL " ++ ring_cluster:program_pid()) end),
@@ -140,7 +139,7 @@ nodes_of(Ring) -> lists:sort([Node || #{node := Node} <- maps:values(Ring)]).
 await_up(Ring) ->
     Nodes = nodes_of(Ring),
     eventually(fun() -> in(stays(Ring), fun() -> [trouble(Node, Nodes) || Node <- Nodes] end) end,
-               [none || _ <- Nodes], ?SETTLE_MS),
+               [none || _ <- Nodes]),
     Ring.
 
 trouble(Node, Nodes) ->
@@ -162,7 +161,7 @@ quiet(Ring) ->
                    Running = [Id || {Id, _} <- ring_view:running(?SUP, Nodes)],
                    [delete(Id) || Id <- Running -- Known, ets:member(doubtful, Id)],
                    {Known -- Running, Running -- Known}
-               end) end, {[], []}, ?SETTLE_MS),
+               end) end, {[], []}),
     Tally = in(stays(Ring), fun() -> lists:sort(ets:tab2list(tally)) end),
     Figures = figures(Ring),
     in(stays(Ring), fun go_on/0),
@@ -177,7 +176,7 @@ start_load() ->
         register(load, self()),
         timer:sleep(infinity)
     end),
-    eventually(fun() -> whereis(load) =/= undefined end, true, 5000),
+    eventually(fun() -> whereis(load) =/= undefined end, true),
     persistent_term:put(callers, [spawn(fun() -> caller(Name, 1) end)
                                   || Name <- lists:seq(1, ?CALLERS)]),
     spawn(fun strangers/0),

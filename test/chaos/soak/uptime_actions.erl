@@ -6,7 +6,7 @@
 -export([start_ring/2, await_rest/1, questions/1, servers/1, maintenance/1, new_names/1]).
 
 -import(ring_cluster, [in/2, in/3, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(MS, 30000).
 -define(CALLERS, 32).
@@ -54,7 +54,7 @@ address(Port) -> "127.0.0.1:" ++ integer_to_list(Port).
 %% A handoff passivates the servers that are kept, so they are called again.
 await_rest(#{a := A, client := Client}) ->
     Active = fun() -> [supervisorring:which_children(Sup) || Sup <- [brief, brief_cpp]] end,
-    eventually(A, Active, [[], []], ?MS),
+    eventually(A, Active, [[], []]),
     in(Client, fun() -> [call(kept(N), []) || N <- lists:seq(1, 3 * ?CALLERS)] end).
 
 %% Commands and routes that change nothing, also about what does not exist
@@ -168,9 +168,9 @@ new_names(Ring) ->
 %% It stops as in a deploy, so the ring has to forget it without being told.
 come_and_go(Name, #{flags := Flags, workers := Workers}) ->
     Peer = server_kit:c_node(Name, ["a"], [kept_cpp, brief_cpp], Flags, [{workers, Workers}]),
-    eventually(fun() -> command(Name, "ready") end, {0, "ready\n"}, ?MS),
+    eventually(fun() -> command(Name, "ready") end, {0, "ready\n"}),
     ring_cluster:signal(Peer, "TERM"),
-    0 = ring_cluster:await_exit(Peer, ?MS),
+    0 = ring_cluster:await_exit(Peer),
     ok = file:del_dir_r(ring_cluster:data_dir(Name)).
 
 each(Action) -> fun(Numbers) -> lists:foreach(Action, Numbers) end.

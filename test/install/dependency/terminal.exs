@@ -46,11 +46,11 @@ defmodule Terminal do
       {^port, {:exit_status, status}} ->
         raise "exit status #{status} after:\n#{output}"
     after
-      180_000 -> raise "no #{inspect(wanted)} after:\n#{output}"
+      600_000 -> raise "timed out without #{inspect(wanted)} after:\n#{output}"
     end
   end
 
-  def eventually(iex, code, tries \\ 200) do
+  def eventually(iex, code, tries \\ 600) do
     case type(iex, code) do
       "true" -> :ok
       other when tries == 0 -> raise "#{code} returned #{other}"

@@ -44,7 +44,7 @@ an_old_release_and_a_new_one_refuse_each_other(Config) ->
     Rings = [beam("ring" ++ integer_to_list(N), Site, []) || {N, Site} <- lists:enumerate(Sites)],
     [begin
          Refused = beam("refused" ++ integer_to_list(N), Site, [Ring]),
-         eventually:eventually(fun() -> length(lines(Refused, "they disagree")) end, 1, 10000)
+         eventually:eventually(fun() -> length(lines(Refused, "they disagree")) end, 1)
      end || {N, Site, Ring} <- lists:zip3([1, 2], Sites, lists:reverse(Rings))].
 
 %% As guides/operate/operations.md says it.
@@ -83,12 +83,12 @@ stop(#{peer := _} = Beam) ->
     ring_cluster:stop_beam(Beam);
 stop(#{node := Node} = Program) ->
     {0, _} = ring_cluster:command(Node, ["leave"]),
-    0 = ring_cluster:await_exit(Program, 10000).
+    0 = ring_cluster:await_exit(Program).
 
 %% All are up, and every child runs once. The BEAMs that are new start the supervisor.
 settle(Beams, Programs) ->
     [in(Beam, fun() -> whereis(?SUP) =:= undefined andalso ?SUP:start() end) || Beam <- Beams],
-    [eventually:eventually(Beam, fun() -> ring_view:up(node()) end, names(Beams ++ Programs), 15000)
+    [eventually:eventually(Beam, fun() -> ring_view:up(node()) end, names(Beams ++ Programs))
      || Beam <- Beams],
     await_one_of_each(hd(Beams), Beams ++ Programs).
 

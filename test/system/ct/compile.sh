@@ -18,7 +18,9 @@ compile() {
 
 # Each release of OTP adds warnings, so they are errors only in CI.
 compile_tests() {
-  local options="[debug_info, nowarn_deprecated_catch, nowarn_update_literal]"
+  local options="[debug_info, nowarn_deprecated_catch, nowarn_update_literal,
+    {parse_transform, wait_transform}]"
+  compile erl $ebin "[]" test/system/ct/support/wait_transform.erl
   # A module finds its data by ?FILE, so the paths have to be absolute.
   ERL_LIBS=_build/default/lib${ERL_LIBS:+:$ERL_LIBS} \
     compile erl $ebin "$options ++ [${REQUIRE_TEST_TOOLS:+warnings_as_errors}]" "${@/#/$PWD/}"

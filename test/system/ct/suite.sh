@@ -1,14 +1,21 @@
 #!/bin/bash
-# Runs one Common Test suite, after compile.sh. It prints one line, and then what has failed.
+# Runs one Common Test suite, after compile.sh. It prints each case as it begins, and the causes of
+# each failure. The logs are in _build/test/logs/NAME_SUITE.
 #
-#   suite.sh NAME_SUITE       The logs are in _build/test/logs/NAME_SUITE.
-#   suite.sh NAME_SUITE-29    Its BEAM nodes run OTP 29 (`make newer-otp`).
+#   suite.sh NAME_SUITE[:[GROUP:]CASE]    With GROUP: alone, all cases of that group run.
+#   suite.sh NAME_SUITE-29                Its BEAM nodes run OTP 29 (`make newer-otp`).
+#
+# STORE=embedded leaves out the group `postgres`, and STORE=postgres runs only that.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
-suite=$1 ebin=$PWD/_build/test/ct logs=$PWD/_build/test/logs/$1 status=0
+IFS=: read -r suite group case <<<"$1"
+[[ $1 = *:*:* ]] || case=$group group=""
+ebin=$PWD/_build/test/ct logs=$PWD/_build/test/logs/$suite status=0
+# The two stores of a suite may run at the same time.
+[ "${STORE:-}" != postgres ] || logs+=-postgres
 app=$PWD/_build/default/lib/supervisorring
 ELIXIR_LIB=$(<_build/test/elixir_lib)
-export ELIXIR_LIB COMPILED_WORKERS=$PWD/_build/test/workers
+export ELIXIR_LIB COMPILED_WORKERS=$PWD/_build/test/workers CT_REPORT=$logs/report CT_NAME=$suite
 if [[ $suite = *-* ]]; then
   export PEER_OTP=${suite#*-}
   if [ ! -d "_build/otp/$PEER_OTP" ]; then
@@ -19,21 +26,23 @@ if [[ $suite = *-* ]]; then
   fi
 fi
 
-rm -rf "$logs" && mkdir -p "$logs"
+rm -rf "$logs" && mkdir -p "$logs" && touch "$CT_REPORT"
 # The program ct_run would give every node the same name. The hooks and the factor are those of
-# ct_opts in rebar.config.
-erl +sbwt none +sbwtdcpu none +sbwtdio none -noshell -s ct_run script_start -s erlang halt \
+# ct_opts in rebar.config. A job in the background would ignore two signals, as would its nodes.
+env --default-signal=INT,QUIT \
+  erl +sbwt none +sbwtdcpu none +sbwtdio none -noshell -s ct_run script_start -s erlang halt \
   -no_auto_compile -pa "$app/ebin" "$ebin" -dir "$ebin" -suite "${suite%-*}" \
-  -logdir "$logs" -ct_hooks cluster_hook and skip_report -multiply_timetraps 4 \
-  >"$logs/output" 2>&1 </dev/null || status=$?
+  ${group:+-group "$group"} ${case:+-case "$case"} -logdir "$logs" -multiply_timetraps 4 \
+  -ct_hooks cluster_hook and skip_report and failure_report >"$logs/output" 2>&1 </dev/null &
+tail -n +1 -f -s 0.2 --pid=$! "$CT_REPORT"
+wait $! || status=$?
 echo "$suite: $(grep -a 'TEST COMPLETE' "$logs/output" | sed 's/.*COMPLETE, //') ($SECONDS s)"
 [ "$status" != 0 ] || exit 0
 
-# In CI, this is all that remains of a failure. The reasons come first, since a long log gets cut.
-find "$logs" -name suite.log -exec awk '/^=/ { left = 0 } /^=result +failed/ { left = 40 }
-  left-- > 0 { $1 = $1; print substr($0, 1, 400) }' {} +
-tail -n 60 "$logs/output" | grep -avE '^(Updating|$)' | cut -c 1-400
-find "$logs" -name suite.log -exec \
-  awk '$1 == "=case" { name = $2 } /^=result +failed/ { print "FAILED: " name }' {} +
-echo "FAILED: $suite. Its logs are in _build/test/logs/$suite."
+# Without a failed case, Common Test itself has something to say.
+if ! grep -q ^FAILED "$CT_REPORT"; then
+  echo "FAILED: $suite exited with $status"
+  tail -n 30 "$logs/output" | grep -avE '^(Updating|$)' | cut -c 1-400
+fi
+echo "The logs are in ${logs#"$PWD/"}."
 exit 1

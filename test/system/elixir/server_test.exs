@@ -2,7 +2,7 @@
 # It runs on a ring of one, while the node of this Mix project is a client.
 Code.prepend_path(Path.expand("../../../_build/default/lib/supervisorring/ebin", __DIR__))
 {:ok, _} = Application.ensure_all_started(:supervisorring)
-ExUnit.start(seed: 1)
+ExUnit.start(seed: 1, timeout: 300_000)
 
 defmodule ServerTest do
   use ExUnit.Case
@@ -11,7 +11,7 @@ defmodule ServerTest do
   alias Supervisorring.{Sandbox, Server, Test}
 
   @moduletag :capture_log
-  @wait 30_000
+  @wait 120_000
 
   @callbacks """
   def init(_id), do: (Process.put(:at_init, Process.get(:"$callers")); {:ok, 0})

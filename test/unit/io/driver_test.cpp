@@ -58,7 +58,7 @@ TEST_F(DriverTest, AHandshakeThatDripsDelaysNobodyElse) {
     for (auto& one : drippers) one->send(name.substr(i, 1));
     EXPECT_EQ(a.call(kNetKernelOfB, kIsAuth), "yes");
   }
-  EXPECT_LT(Clock::now() - begin, std::chrono::seconds(2));
+  testing::expect_within(std::chrono::seconds(2), begin);
 }
 
 TEST_F(DriverTest, PeersThatCloseDuringTheHandshakeHarmNobody) {
@@ -82,7 +82,7 @@ TEST_F(DriverTest, NoiseInsteadOfAHandshakeIsClosed) {
   ASSERT_TRUE(noise.send("GET / HTTP/1.1\r\n\r\n" + std::string(100'000, 'x')));
   const auto begin = Clock::now();
   noise.read_all();
-  EXPECT_LT(Clock::now() - begin, std::chrono::seconds(9));
+  testing::expect_within(std::chrono::seconds(9), begin);
   EXPECT_FALSE(a.ended());
 }
 
@@ -172,7 +172,7 @@ TEST_F(DriverTest, AProcessWithoutDescriptorsGoesOnAcceptingWhenItHasSomeAgain) 
   ASSERT_TRUE(late.send(std::string(100, 'x')));
   const auto begin = Clock::now();
   late.read_all();  // it was accepted in the end: what is no handshake is closed
-  EXPECT_LT(Clock::now() - begin, std::chrono::seconds(9));
+  testing::expect_within(std::chrono::seconds(9), begin);
 }
 
 TEST_F(DriverTest, FilesAreWrittenBeforeWhatAnnouncesThem) {

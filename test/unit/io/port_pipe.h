@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "deadline.h"
 #include "otp/dist/frame.h"
 #include "supervisorring/external_format.h"
 #include "test_paths.h"
@@ -72,7 +73,7 @@ class PortPipe {
 
   // The first order for which `is` holds, of all that has come and comes within the limit.
   std::optional<Term> await(const std::function<bool(const Term&)>& is,
-                            std::chrono::milliseconds limit = std::chrono::seconds(10)) {
+                            std::chrono::milliseconds limit = kDeadline) {
     const auto deadline = std::chrono::steady_clock::now() + limit;
     for (std::size_t seen = 0;;) {
       for (; seen < orders.size(); ++seen)
@@ -80,13 +81,12 @@ class PortPipe {
       if (!read_some(deadline)) return std::nullopt;
     }
   }
-  std::optional<Term> await(const char* tag,
-                            std::chrono::milliseconds limit = std::chrono::seconds(10)) {
+  std::optional<Term> await(const char* tag, std::chrono::milliseconds limit = kDeadline) {
     return await([tag](const Term& order) { return order.is_tuple() && order[0].is_atom(tag); },
                  limit);
   }
   // 128 + signal where a signal ended it; nullopt when it has not ended within the limit.
-  std::optional<int> wait(std::chrono::milliseconds limit = std::chrono::seconds(10)) {
+  std::optional<int> wait(std::chrono::milliseconds limit = kDeadline) {
     const auto deadline = std::chrono::steady_clock::now() + limit;
     while (!status_) {
       int raw = 0;

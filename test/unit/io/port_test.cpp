@@ -101,8 +101,7 @@ TEST_F(Port, AWorkerProcessAnswersAndTheEndOfItsInputEndsItAtOnce) {
   const auto before = std::chrono::steady_clock::now();
   port.close_input();
   EXPECT_EQ(port.wait(), 0);
-  EXPECT_LT(std::chrono::steady_clock::now() - before, std::chrono::seconds(2))
-      << "although a child is at work";
+  testing::expect_within(std::chrono::seconds(2), before);  // although a child is at work
 }
 
 TEST_F(Port, WhatATerminalOrAServiceManagerSendsToAllIsForTheBeam) {

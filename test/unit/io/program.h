@@ -10,6 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "deadline.h"
+
 namespace supervisorring::testing {
 
 struct Outcome {
@@ -34,7 +36,7 @@ class Program {
   bool running();
   void signal(int number) const;
   // Ended with SIGKILL where it has not ended by itself.
-  Outcome wait(std::chrono::milliseconds limit = std::chrono::seconds(20));
+  Outcome wait(std::chrono::milliseconds limit = kDeadline);
   std::string errors_so_far() const;
 
  private:
@@ -48,8 +50,7 @@ Outcome run_program(std::vector<std::string> arguments, Environment environment 
                     const std::string& input = "");
 
 // Polls until `what` holds; false when it has not within the limit.
-bool eventually(const std::function<bool()>& what,
-                std::chrono::milliseconds limit = std::chrono::seconds(10));
+bool eventually(const std::function<bool()>& what, std::chrono::milliseconds limit = kDeadline);
 
 // A TCP port that was free a moment ago.
 std::uint16_t free_port();

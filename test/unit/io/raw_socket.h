@@ -9,12 +9,14 @@
 #include <string>
 #include <string_view>
 
+#include "deadline.h"
+
 namespace supervisorring::testing {
 
 class RawSocket {
  public:
   RawSocket() : fd_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
-    const timeval limit{10, 0};
+    const timeval limit{kDeadline.count(), 0};
     ::setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
   }
   explicit RawSocket(std::uint16_t port) : RawSocket() { connect(port); }

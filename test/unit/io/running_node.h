@@ -9,6 +9,7 @@
 #include <thread>
 #include <vector>
 
+#include "deadline.h"
 #include "program/runtime/driver.h"
 
 namespace supervisorring::testing {
@@ -61,8 +62,7 @@ class RunningNode {
   }
 
   // gen_server:call from this node, in text; "not ok: reason" where there is no reply.
-  std::string call(const Term& to, const Term& request,
-                   Duration timeout = std::chrono::seconds(5)) {
+  std::string call(const Term& to, const Term& request, Duration timeout = kDeadline) {
     auto promise = std::make_shared<std::promise<std::string>>();
     auto future = promise->get_future();
     run([=](ProcessContext& context) {

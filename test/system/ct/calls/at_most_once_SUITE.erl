@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(ON_C_NODE, {on_c_node, cpp}).
 -define(CHILDREN, [{on_beam, erlang}, {on_beam, cpp}, ?ON_C_NODE]).
@@ -40,7 +40,7 @@ end_by_call(Caller, {Sup, Id} = Child, Reason, Cache) ->
     _ = Cache =:= warm andalso Call(get),
     Result = try Call({exit, Witness, Reason}) catch exit:{exception, {Why, _}} -> Why end,
     await_successor(Child, Old),
-    eventually(fun() -> supervisorring_places:pid(Child) =:= Old end, false, 5000),
+    eventually(fun() -> supervisorring_places:pid(Child) =:= Old end, false),
     {Result, element(2, process_info(Witness, messages))}.
 
 a_call_to_a_stale_pid_is_repeated(Config) ->
@@ -50,7 +50,7 @@ a_call_to_a_stale_pid_is_repeated(Config) ->
 call_after_kill({Sup, Id} = Child) ->
     Old = supervisorring:locate(Sup, Id),
     Cached = fun() -> supervisorring:call(Sup, Id, increment), supervisorring_places:pid(Child) end,
-    eventually(Cached, Old, 5000),
+    eventually(Cached, Old),
     ok = sys:suspend(supervisorring_places),
     Monitor = monitor(process, Old),
     exit(Old, kill),
@@ -91,12 +91,11 @@ a_cpp_client_connects_to_the_holder(Config) ->
         eventually(fun() ->
             erlang:trace_pattern(ByHost, restart, [call_count]),
             {cpp_client:ask(Client, {call, Sup, Id, get}), erlang:trace_info(ByHost, call_count)}
-        end, {0, {call_count, 0}}, 5000)
+        end, {0, {call_count, 0}})
     end).
 
 await_successor({Sup, Id}, Old) ->
-    eventually(fun() -> lists:member(supervisorring:locate(Sup, Id), [undefined, Old]) end, false,
-               5000).
+    eventually(fun() -> lists:member(supervisorring:locate(Sup, Id), [undefined, Old]) end, false).
 
 %% Returns the BEAM member that holds children, another one, and a client.
 ring(Config) ->
@@ -108,7 +107,7 @@ ring(Config) ->
     _ = ring_cluster:start_ringnode("cpp", ["--join", atom_to_list(Node), "--workers", Workers,
                                             "--supervisor", "on_c_node"]),
     [eventually(Member, fun() -> [supervisorring:find(Sup, Id) || {Sup, Id} <- ?CHILDREN] end,
-                [Node, Node, node_name("cpp")], 15000) || Member <- Members],
+                [Node, Node, node_name("cpp")]) || Member <- Members],
     [{ok, _} = in(Holder, fun() -> supervisorring:start_child(Sup, spec(Id)) end)
      || {Sup, Id} <- ?CHILDREN],
     Members ++ [ring_cluster:start_client("client", [Node])].

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 
 -define(MS, 60000).
 
@@ -37,7 +37,7 @@ a_flood_is_refused_until_the_program_has_caught_up(_Config) ->
 
         [gen_server:cast(Pid, {run, [Picture]}) || _ <- lists:seq(1, 30), Pid <- Pids],
         Overloaded = fun() -> ets:match(supervisorring_port_state, {{overloaded, '_'}, true}) end,
-        eventually(Overloaded, [[]], ?MS),
+        eventually(Overloaded, [[]]),
         ?assertExit({{mailbox_full, _}, _}, add(bystander, binary:part(Picture, 0, 10000))),
 
         ?assertEqual(2, add(bystander, none)),
@@ -49,7 +49,7 @@ an_idle_proxy_frees_its_request(_Config) ->
     in(member(), fun() ->
         1 = add(1, [float(N) || N <- lists:seq(1, 100000)]),
         Proxy = supervisorring:whereis(cpp, {cpp, 1}),
-        eventually(fun() -> process_info(Proxy, memory) < {memory, 50000} end, true, 5000)
+        eventually(fun() -> process_info(Proxy, memory) < {memory, 50000} end, true)
     end).
 
 %% Casts
@@ -63,12 +63,12 @@ a_broadcast_activates_some_ids_at_a_time(_Config) ->
         server_kit:in_parallel(1, fun(_) -> [cast(Id, [{wait, false}]) || Id <- Ids] end),
 
         Active = fun() -> length(supervisorring:which_children(cpp)) end,
-        eventually(fun() -> Active() > 600 end, true, ?MS),
+        eventually(fun() -> Active() > 600 end, true),
         timer:sleep(500),
         ?assert(Active() < 4000),
 
         ok = sys:resume(supervisorring_gate),
-        eventually(fun() -> ets:info(supervisorring_cast_queue, size) end, 0, ?MS),
+        eventually(fun() -> ets:info(supervisorring_cast_queue, size) end, 0),
         ?assertEqual([1], lists:usort([run(Id, []) || Id <- Ids]))
     end).
 
@@ -78,7 +78,7 @@ casts_that_keep_failing_are_reported(_Config) ->
         eventually(fun() ->
             spawn(fun() -> cast(1, []) end),
             are_calls_failing()
-        end, true, ?MS),
+        end, true),
         ok = sys:resume(supervisorring_gate)
     end).
 
@@ -94,7 +94,7 @@ casts_to_a_full_mailbox_are_reported(_Config) ->
 
         Picture = <<0:10000000/unit:8>>,
         [Cast([Picture]) || _ <- lists:seq(1, 30)],
-        eventually(fun() -> Cast([Picture]), are_calls_failing() end, true, ?MS),
+        eventually(fun() -> Cast([Picture]), are_calls_failing() end, true),
         ok = file:write_file(File, ""),
         unlink(Pid)
     end).

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/4]).
+-import(eventually, [eventually/3]).
 
 -define(README, #{join => connected, partitions => quorum, cluster_size => 3}).
 -define(TALLIES, [{name, tallies}, {on_demand, tally_server}]).
@@ -45,7 +45,7 @@ a_web_node_follows_new_names(_Config) ->
     Load = in(Web, fun() -> spawn(fun() -> add_until_stopped(0) end) end),
     Replace = fun(Name, Old) ->
         New = host(Name, [Old, Web], Env),
-        eventually(New, fun() -> supervisorring_ring:up(tallies) end, names([Old, New]), 15000),
+        eventually(New, fun() -> supervisorring_ring:up(tallies) end, names([Old, New])),
         stop([Old]),
         New
     end,
@@ -64,7 +64,7 @@ members_forward_without_cycles(_Config) ->
     [A, B] = dropin_kit:members(["a", "b"]),
     [begin
          in(Host, fun() -> count_child:supervise([]) end),
-         eventually(Caller, fun() -> supervisorring:find(counters, 1) end, Node, 15000),
+         eventually(Caller, fun() -> supervisorring:find(counters, 1) end, Node),
          in(Caller, fun uses_counters/0),
          in(Host, fun count_child:unsupervise/0)
      end || {#{node := Node} = Host, Caller} <- [{A, B}, {B, A}]],
@@ -76,7 +76,7 @@ an_outage_is_explained(_Config) ->
     #{unavailable := Cause} = in(Lone, fun supervisorring:status/0),
     ?assertNotEqual(nomatch, string:find(Cause, "cluster_size")),
     [eventually:eventually(fun() -> server_kit:in_parallel(20, fun(_) -> outage(Caller) end) end,
-                           lists:duplicate(20, {timeout, Cause}), 2000)
+                           lists:duplicate(20, {timeout, Cause}))
      || Caller <- [Lone, boot("web", [Lone], ?README)]].
 
 uses_counters() ->

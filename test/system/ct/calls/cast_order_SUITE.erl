@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 
 -define(MS, 20000).
 
@@ -32,10 +32,9 @@ a_client_casts_to_a_child_that_restarts(_Config) ->
 
         %% No cast waits for the start, which would take 5 s each.
         Lines = lists:seq(1, 20),
-        {Us, _} = timer:tc(fun() -> [supervisorring:cast(listed, 1, Line) || Line <- Lines] end),
+        promptness:within(?MS, fun() -> [supervisorring:cast(listed, 1, N) || N <- Lines] end),
         Starting ! go,
-        ?assertEqual(Lines, supervisorring:call(listed, 1, lines, ?MS)),
-        ?assert(Us < 1000 * ?MS)
+        ?assertEqual(Lines, supervisorring:call(listed, 1, lines, ?MS))
     end).
 
 %% The gate held the cast, and the call went straight to the instance that it had lent. Here the
@@ -46,17 +45,17 @@ a_call_follows_its_cast_when_a_move_begins(_Config) ->
         [Id] = shortcut_kit:ids_at(listed, Owner, 1),
         Pid = start_journal(Id),
         Lines = fun() -> supervisorring:call(listed, Id, lines, ?MS) end,
-        eventually(fun() -> {Lines(), supervisorring_places:pid({listed, Id})} end, {[], Pid}, ?MS),
+        eventually(fun() -> {Lines(), supervisorring_places:pid({listed, Id})} end, {[], Pid}),
 
         ok = sys:suspend(supervisorring_places),
         ok = erpc:call(Owner, supervisorring, drain, []),
         Gate = {supervisorring_gate, Owner},
-        eventually(fun() -> gen_server:call(Gate, {way, {listed, Id}, nobody}) end, hold, ?MS),
+        eventually(fun() -> gen_server:call(Gate, {way, {listed, Id}, nobody}) end, hold),
         supervisorring:cast(listed, Id, first),
         ?assertEqual([first], Lines()),
 
         ok = sys:resume(supervisorring_places),
-        eventually(fun() -> node(supervisorring:whereis(listed, Id)) end, node(), ?MS),
+        eventually(fun() -> node(supervisorring:whereis(listed, Id)) end, node()),
         ?assertEqual([first], Lines())
     end).
 
@@ -74,7 +73,7 @@ a_call_by_the_old_instance_follows_its_cast(_Config) ->
         ?assertEqual(Child, supervisorring:whereis(listed, 1)),
         supervisorring_places:changed({listed, 1}, ok),
         supervisorring_places:learn({listed, 1}, {pid, Old}),
-        eventually(fun() -> supervisorring_places:pid({listed, 1}) end, Old, ?MS),
+        eventually(fun() -> supervisorring_places:pid({listed, 1}) end, Old),
 
         slow_wire:set_round_trips([{Member, 400}]),
         supervisorring:cast(listed, 1, first, [{wait, false}]),
@@ -102,7 +101,7 @@ the_owner_changes_twice(_Config) ->
         Callers = cast_first(Id),
         ok = erpc:call(Owner, supervisorring, drain, []),
         HeldHere = fun() -> gen_server:call(supervisorring_gate, held_casts) end,
-        eventually(HeldHere, #{{journals, Id} => length(Callers)}, ?MS),
+        eventually(HeldHere, #{{journals, Id} => length(Callers)}),
 
         suspend_gate(node()),
         erpc:call(Owner, persistent_term, erase, [?MODULE]),
@@ -140,7 +139,7 @@ held_casts_outlive_their_caller_and_their_owner(_Config) ->
     [in(Member, fun() -> ok = application:stop(supervisorring) end) || Member <- [Caller, Second]],
     in(Last, fun() ->
         persistent_term:erase(?MODULE),
-        eventually(fun() -> catch supervisorring:call(journals, Id, lines) end, [1, 2, 3], ?MS)
+        eventually(fun() -> catch supervisorring:call(journals, Id, lines) end, [1, 2, 3])
     end).
 
 %% Its cast failed with `noproc' if the start took over two seconds.
@@ -186,13 +185,12 @@ break_child_at(Owner, Nodes) ->
     erpc:multicall(Nodes, persistent_term, put, [?MODULE, broken]),
     exit(Pid, kill),
     eventually(fun() -> catch supervisorring:call(journals, Id, lines) end,
-               {'EXIT', {{backoff, broken}, {supervisorring, call, [journals, Id, lines, 5000]}}},
-               ?MS),
+               {'EXIT', {{backoff, broken}, {supervisorring, call, [journals, Id, lines, 5000]}}}),
     Id.
 
 await_running(Id, Node) ->
     eventually(fun() -> map_get(here, erpc:call(Node, supervisorring, explain, [journals, Id])) end,
-               running, ?MS).
+               running).
 
 %% It then passes no cast on.
 suspend_gate(Node) -> ok = sys:suspend({supervisorring_gate, Node}).

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 -import(shortcut_kit, [start_at/1, await_greeting/1, async/1]).
 
 suite() -> [{timetrap, {seconds, 60}}].
@@ -31,7 +31,7 @@ passes_no_program(Owner, Id) ->
     eventually(fun() ->
         [shortcut_kit:count_calls(node(), {supervisorring_process, forward, 1}, Run),
          shortcut_kit:count_calls(Owner, {supervisorring_long_orders, run, 6}, Run)]
-    end, [0, 0], 10000).
+    end, [0, 0]).
 
 refuses_what_the_program_would(Owner, Id) ->
     Nest = fun() -> lists:foldl(fun(_, Inner) -> {Inner} end, [], lists:seq(1, 10001)) end,
@@ -49,7 +49,7 @@ holds_up_a_handoff(Owner, Id) ->
 
     ok = erpc:call(Owner, supervisorring, drain, []),
     Way = fun() -> gen_server:call({supervisorring_gate, Owner}, {way, {listed, Id}, nobody}) end,
-    eventually(Way, hold, 20000),
+    eventually(Way, hold),
     Second = async(fun() -> erpc:call(Owner, supervisorring, exec, [listed, Id, Beside]) end),
     Runner ! go,
     ?assertEqual([{Owner, true}, {node(), true}], [First(), Second()]),

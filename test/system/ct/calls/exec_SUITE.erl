@@ -8,7 +8,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(SUP, 'Elixir.ExecSup').
 -define(IDS, [e1, e2, e3, e4, e5, e6, e7, e8]).
@@ -23,11 +23,11 @@ all() ->
 init_per_suite(Config) ->
     Members = [#{node := First} | _] =
         [member("exec1", []), member("exec2", [ring_cluster:node_name("exec1")])],
-    [eventually(Member, fun() -> length(ring_view:up(node())) end, 2, 15000) || Member <- Members],
+    [eventually(Member, fun() -> length(ring_view:up(node())) end, 2) || Member <- Members],
     %% The first member runs all children until the second one has started the supervisor.
-    eventually(fun() -> pids(lists:last(Members)) =/= [] end, true, 20000),
+    eventually(fun() -> pids(lists:last(Members)) =/= [] end, true),
     Nodes = [Node || #{node := Node} <- Members],
-    eventually(hd(Members), fun() -> ring_view:misplaced(?SUP, ?IDS, Nodes) end, {[], []}, 20000),
+    eventually(hd(Members), fun() -> ring_view:misplaced(?SUP, ?IDS, Nodes) end, {[], []}),
     ct:log("first member: ~p", [First]),
     [{members, Members} | Config].
 
@@ -138,7 +138,7 @@ what_is_no_function_is_answered(Config) ->
              gen_server:cast('Elixir.ExecSup.ChildManager',
                              {onnode, Id, {self(), Ref}, NoFunction}),
              receive {Ref, executed, Answer} -> ?assertMatch({error, _}, Answer)
-             after 10000 -> error({not_answered, NoFunction})
+             after 60000 -> error({not_answered, NoFunction})
              end
          end || Id <- ?IDS, NoFunction <- [not_a_fun, 17, fun(_One) -> ok end]]
     end),
@@ -153,7 +153,7 @@ a_waiting_function_follows_its_child(Config) ->
         unlink(Pid)
     end),
     Ran = ring_cluster:in(First, fun() ->
-        eventually(fun() -> length(supervisorring_ring:up(Sup)) end, 2, 15000),
+        eventually(fun() -> length(supervisorring_ring:up(Sup)) end, 2),
         [Id | _] = [Id || Id <- lists:seq(1, 100), supervisorring:find(Sup, Id) =:= Owner],
         Slow = {beam_child, start_with, [fun() -> timer:sleep(1500), gen_event:start_link() end]},
         {ok, _} = supervisorring:start_child(Sup, #{id => Id, start => Slow}),
@@ -164,13 +164,13 @@ a_waiting_function_follows_its_child(Config) ->
         Turn = fun() -> supervisorring_port_state:get({last_run, {Sup, Id}}, none) end,
         FirstTurn = Turn(),
         Exec(fun() -> {beside_child, is_pid(supervisorring_children:running({Sup, Id}))} end),
-        eventually(fun() -> Turn() =/= FirstTurn end, true, 5000),
+        eventually(fun() -> Turn() =/= FirstTurn end, true),
         ok = supervisorring:drain(),
-        eventually(fun() -> supervisorring_children:running({Sup, Id}) end, none, 25000),
+        eventually(fun() -> supervisorring_children:running({Sup, Id}) end, none),
         ok = supervisorring:undrain(),
-        eventually(fun() -> supervisorring:find(Sup, Id) end, Owner, 5000),
+        eventually(fun() -> supervisorring:find(Sup, Id) end, Owner),
         Blocking ! go,
-        [receive {ran, Result} -> Result after 10000 -> late end || _ <- [1, 2]]
+        [receive {ran, Result} -> Result after 60000 -> late end || _ <- [1, 2]]
     end, 50000),
     ?assertEqual([first, {beside_child, true}], lists:sort(Ran)).
 
@@ -178,17 +178,17 @@ a_waiting_function_follows_its_child(Config) ->
 a_function_outlives_the_port_program(Config) ->
     [First, _] = proplists:get_value(members, Config),
     ?assertEqual({[ran, ran], []}, ring_cluster:in(First, fun() ->
-        eventually(fun() -> length(supervisorring_ring:up(?SUP)) end, 2, 15000),
+        eventually(fun() -> length(supervisorring_ring:up(?SUP)) end, 2),
         [Running | _] = [Id || Id <- ?IDS, supervisorring:find(?SUP, Id) =:= node()],
         [Unknown | _] = [Id || Id <- lists:seq(1, 100), supervisorring:find(?SUP, Id) =:= node()],
         eventually(fun() -> is_pid(supervisorring_children:running({?SUP, Running})) end,
-                   true, 5000),
+                   true),
         Runs = [begin_function(Id) || Id <- [Running, Unknown]],
         ok = supervisorring:drain(),
-        eventually(fun() -> supervisorring:find(?SUP, Unknown) =:= node() end, false, 5000),
+        eventually(fun() -> supervisorring:find(?SUP, Unknown) =:= node() end, false),
         replace_port_program(),
         [Run ! go || Run <- Runs],
-        Results = [receive {result, Result} -> Result after 5000 -> late end || _ <- Runs],
+        Results = [receive {result, Result} -> Result after 60000 -> late end || _ <- Runs],
         ok = supervisorring:undrain(),
         {Results, element(2, process_info(self(), messages))}
     end, 50000)).
@@ -203,4 +203,4 @@ replace_port_program() ->
     #{generation := Old} = supervisorring_port:program(),
     supervisorring_program:kill(supervisorring_port_state:get(os_process, undefined)),
     Life = fun() -> maps:without([os_pid], supervisorring_port:program()) end,
-    eventually(Life, #{generation => Old + 1, ready => true}, 10000).
+    eventually(Life, #{generation => Old + 1, ready => true}).

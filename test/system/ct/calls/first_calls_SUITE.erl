@@ -6,7 +6,8 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(scripted_kit, [eventually/2, new_id/1, run/2]).
+-import(scripted_kit, [new_id/1, run/2]).
+-import(eventually, [eventually/2]).
 
 -define(NAMES, ["a", "b", "c"]).
 

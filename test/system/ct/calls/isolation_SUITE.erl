@@ -73,7 +73,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, in/3, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 -import(server_kit, [await/1, spawn_callers/2]).
 -import(hanging_kit, [congest/1, while_frozen/2]).
 
@@ -140,7 +140,7 @@ congestion_keeps_the_order(_Config) ->
         [supervisorring_remote:send(Pid, N, []) || N <- lists:seq(1001, 2000)],
         receive {'DOWN', Received, _, _, Reason} -> ?assertEqual(Numbers, Reason) end,
         receive {ended, Watched, process, Pid, _} -> ok end,
-        eventually(fun() -> process_info(self(), links) end, Links, ?MS)
+        eventually(fun() -> process_info(self(), links) end, Links)
     end).
 
 %% These calls need no helper, since their node has just replied.
@@ -156,7 +156,7 @@ a_call_ends_if_congestion_follows_it(_Config) ->
             ?assertEqual([Node], nodes())
         end),
         eventually(fun() -> erpc:call(Node, erlang, process_info, [Pid, monitored_by]) end,
-                   {monitored_by, []}, ?MS),
+                   {monitored_by, []}),
         ?assertEqual({messages, []}, process_info(self(), messages))
     end).
 
@@ -193,7 +193,7 @@ a_hanging_event_handler_stalls_no_listener(_Config) ->
         unlink(Top)
     end),
     #{node := Second} = ring_cluster:start_dropin("second", #{join => [node_name("first")]}),
-    eventually(First, fun() -> persistent_term:get(up, none) end, Second, ?MS).
+    eventually(First, fun() -> persistent_term:get(up, none) end, Second).
 
 %% Each of these servers hangs in terminate/2. One has an open call when its turn comes.
 passivations_take_turns(_Config) ->
@@ -244,7 +244,7 @@ handoffs_load_no_code(_Config) ->
         Loaded = erlang:loaded(),
         {ok, Sup} = supervisorring:start_link(Options),
         unlink(Sup),
-        eventually(fun() -> supervisor:which_children(pool) =/= [] end, true, ?MS),
+        eventually(fun() -> supervisor:which_children(pool) =/= [] end, true),
         ?assertEqual([2], Add()),
         ?assertEqual([], erlang:loaded() -- Loaded)
     end).
@@ -284,12 +284,12 @@ simultaneous_starts_wait_for_no_timeout(_Config) ->
     Members = dropin_kit:members(["first", "second", "third"]),
     Start = fun(Member, N) ->
         Options = [{name, list_to_atom("pool" ++ integer_to_list(N))}, {on_demand, tally_server}],
-        element(1, timer:tc(server_kit, supervise, [Member, Options]))
+        server_kit:supervise(Member, Options)
     end,
     [Start(Member, 0) || Member <- Members],
     await(spawn_callers(length(Members), fun(Nth) ->
-        Longest = lists:max([Start(lists:nth(Nth, Members), N) || N <- lists:seq(1, 100)]),
-        ?assertMatch(Microseconds when Microseconds < 4_900_000, Longest)
+        [promptness:within(4900, fun() -> Start(lists:nth(Nth, Members), N) end)
+         || N <- lists:seq(1, 100)]
     end)).
 
 heard_from_peers(Member, Action) ->
@@ -314,7 +314,7 @@ waiting_callers_do_not_hold_up_handoffs(Config) ->
             {Sup, _} = Id = lists:nth(N, Ids),
             ?assertExit({reply_lost, _}, supervisorring:call(Sup, Id, defer, 2 * ?MS))
         end),
-        [eventually(fun() -> add(Id, 0) end, 1, ?MS) || Id <- Ids],
+        [eventually(fun() -> add(Id, 0) end, 1) || Id <- Ids],
         while_drained(["b", "x"], fun() ->
             await(Waiters),
             ?assertEqual([2], lists:usort([add(Id, 1) || Id <- Ids]))
@@ -331,7 +331,7 @@ a_hung_client_stalls_nothing(Config) ->
         cache(modules, Id, {run, []}),
         cache(counters, Plain, get),
         spawn(fun() -> supervisorring:call(modules, Id, defer, infinity) end),
-        eventually(fun() -> add(Id, 0) end, 1, ?MS),
+        eventually(fun() -> add(Id, 0) end, 1),
         os:getpid()
     end),
     while_frozen(OsPid, fun() -> in(B, fun() ->
@@ -339,7 +339,7 @@ a_hung_client_stalls_nothing(Config) ->
         1 = supervisorring:call(modules, Id, {run, [answer]}, ?MS),
         ?assertEqual([2, 1], [add(Id, 1), add(Other, 1)]),
         while_drained(["b"], fun() ->
-            [eventually(fun() -> supervisor:which_children(Sup) end, [], ?MS)
+            [eventually(fun() -> supervisor:which_children(Sup) end, [])
              || Sup <- [modules, counters]],
             ?assertEqual([3, 0], [add(Id, 1), supervisorring:call(counters, Plain, get, ?MS)])
         end)
@@ -365,8 +365,7 @@ calls_leave_a_hung_member(Config) ->
                    || Id <- [Cached, Fresh]],
         in(Client, fun() ->
             congest(Hung),
-            [?assertMatch({Us, _} when Us < 4000000,
-                          timer:tc(fun() -> catch supervisorring:call(Sup, Id, Read, 200) end))
+            [promptness:within(4000, fun() -> catch supervisorring:call(Sup, Id, Read, 200) end)
              || {Sup, Id, Read} <- [{counters, Plain, get}, {counters, Plain, get},
                                     {modules, Cached, {run, []}}, {modules, Fresh, {run, []}}]]
         end),
@@ -389,14 +388,14 @@ owned(Sup, Name, Count) ->
 plain_child(Name) ->
     Node = node_name(Name),
     [Id | _] = [N || N <- lists:seq(1, 30), supervisorring:find(counters, N) =:= Node],
-    eventually(fun() -> node(supervisorring:whereis(counters, Id)) end, Node, ?MS),
+    eventually(fun() -> node(supervisorring:whereis(counters, Id)) end, Node),
     Id.
 
 cache(Sup, Id, Read) ->
     eventually(fun() ->
         supervisorring:call(Sup, Id, Read, ?MS),
         is_pid(supervisorring_places:pid({Sup, Id}))
-    end, true, ?MS).
+    end, true).
 
 while_drained(Names, Fun) ->
     [ok = supervisorring:drain([{node, node_name(Name)}]) || Name <- Names],

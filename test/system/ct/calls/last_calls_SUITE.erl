@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 
 suite() -> [{timetrap, {seconds, 90}}].
 
@@ -22,10 +22,10 @@ only_a_call_to_the_leaver_delays_an_acknowledgement(_Config) ->
     in(A, fun() ->
         [Id | _] = [N || N <- lists:seq(1, 64), supervisorring:find(tallies, N) =:= node_name("b")],
         eventually(fun() -> is_pid(supervisorring_on_demand:activate(tallies, Id, 9000)) end,
-                   true, 20000),
+                   true),
         Pid = supervisorring_on_demand:activate(tallies, Id, 9000),
         await_call(Id, Pid),
-        eventually(fun() -> add(Id), supervisorring_places:pid({tallies, Id}) end, Pid, 9000),
+        eventually(fun() -> add(Id), supervisorring_places:pid({tallies, Id}) end, Pid),
         await_call(Id, Pid)
     end).
 
@@ -36,7 +36,7 @@ await_call(Id, Pid) ->
         {messages, Messages} = erpc:call(node(Pid), erlang, process_info, [Pid, messages]),
         [From || {'$gen_call', {From, _}, _} <- Messages]
     end,
-    eventually(Queued, [Caller], 9000),
+    eventually(Queued, [Caller]),
     ?assertEqual(ok, supervisorring_last_calls:await(node_name("another"), 9000)),
     ?assertEqual(timeout, supervisorring_last_calls:await(node(Pid), 50)),
     ok = sys:resume(Pid),
@@ -51,7 +51,7 @@ a_c_node_asks_and_goes_without_a_silent_node(Config) ->
     [A] = beams(["a"]),
     B = server_kit:c_node("b", ["a"], [tallies], [], Config),
     server_kit:await_owners(A, tallies, ["a", "b"]),
-    leave(A, fun() -> ring_cluster:signal(B, "TERM"), 0 = ring_cluster:await_exit(B, 20000) end).
+    leave(A, fun() -> ring_cluster:signal(B, "TERM"), 0 = ring_cluster:await_exit(B) end).
 
 %% One client has a caller that waits for the leaver for ever. The leave timeout is 30 s.
 leave(A, Leave) ->
@@ -69,7 +69,7 @@ leave(A, Leave) ->
         spawn(fun() -> supervisorring_last_calls:searching(Hang) end),
         receive Monitor when is_reference(Monitor) -> ok end
     end),
-    ?assertMatch({Us, _} when Us >= 490000 andalso Us < 15000000, timer:tc(Leave)),
+    ?assertMatch({Us, _} when Us >= 490000, timer:tc(promptness, within, [15000, Leave])),
     [?assertMatch({_, Count} when Count > 0,
                   in(Node, fun() -> erlang:trace_info(Await, call_count) end))
      || Node <- [A, Client]],

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2]).
+-import(eventually, [eventually/1]).
 
 -define(SUP, added).
 
@@ -44,7 +44,7 @@ lose_owner(AlsoKilled) ->
 ask(Function, Id) ->
     {Caller, Ref} = spawn_monitor(fun() -> exit({answer, supervisorring:Function(?SUP, Id)}) end),
     Waits = [{status, waiting}, {current_function, {supervisorring_inputs, request_change, 2}}],
-    eventually(fun() -> process_info(Caller, [status, current_function]) =:= Waits end, 5000),
+    eventually(fun() -> process_info(Caller, [status, current_function]) =:= Waits end),
     _ = supervisorring_inputs:request(get_up, []),
     Ref.
 

@@ -9,7 +9,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/4]).
+-import(eventually, [eventually/3]).
 
 -define(SUP, 'Elixir.MixedSup').
 -define(YES, "yes").
@@ -35,7 +35,7 @@ init_per_suite(Config) ->
     Members = [Node || #{node := Node} <- [Legacy, Dropin, Program]],
     All = [{legacy, Legacy}, {dropin, Dropin}, {program, Program}, {client, Client} | Config],
     eventually(Client, fun() -> [ring_view:up(Node) || Node <- Members] end,
-               [lists:sort(Members) || _ <- Members], 20000),
+               [lists:sort(Members) || _ <- Members]),
     dropin_kit:await_one_of_each(Dropin, [Legacy, Dropin, Program]),
     All.
 

@@ -5,9 +5,8 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 
--define(MS, 30000).
 %% This is longer than a child may show no sign of life.
 -define(CALL_MS, 3000).
 
@@ -36,8 +35,7 @@ a_cpp_client_casts_in_an_outage(_Config) ->
     ?assertEqual({ok, {exit, noproc}}, {Cast(Id), Cast(nobody)}),
 
     ring_cluster:kill_together(Others),
-    eventually(fun() -> in(First, fun() -> supervisorring:whereis(listed, Id) end) end, undefined,
-               ?MS),
+    eventually(fun() -> in(First, fun() -> supervisorring:whereis(listed, Id) end) end, undefined),
     ?assertEqual({exit, timeout}, Cast(Id)).
 
 a_c_node_waits_for_the_quorum(_Config) ->
@@ -49,7 +47,7 @@ a_c_node_waits_for_the_quorum(_Config) ->
               || Name <- ["y", "z"]],
     server_kit:await_owners(Client, my_sup:name(), ["x", "y", "z"]),
     Voters = fun() -> length(maps:get(voters, erpc:call(Node, supervisorring, status, []))) end,
-    in(Client, fun() -> eventually(Voters, 3, ?MS) end),
+    in(Client, fun() -> eventually(Voters, 3) end),
     ?assertMatch({noproc, _}, in(Client, fun() -> failure(Node, my_sup:name(), nobody) end)),
 
     lists:foreach(fun ring_cluster:kill/1, Others),
@@ -59,7 +57,7 @@ a_c_node_waits_for_the_quorum(_Config) ->
 expect_timeouts(Callers, Survivor, Sup, Id) ->
     Look = fun() -> [erpc:call(Survivor, supervisorring, Function, Args)
                      || {Function, Args} <- [{is_serving, []}, {whereis, [Sup, Id]}]] end,
-    eventually(Look, [false, undefined], ?MS),
+    eventually(Look, [false, undefined]),
 
     Calls = [shortcut_kit:async(fun() -> failure(Caller, Sup, Each) end)
              || Caller <- Callers, Each <- [Id, nobody]],

@@ -8,7 +8,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(SUP, move_sup).
 -define(IDS, move_child:ids(8)).
@@ -25,7 +25,7 @@ all() ->
 init_per_testcase(_Case, Config) ->
     [One] = dropin_kit:members(["known1"]),
     {ok, _} = in(One, fun() -> move_child:start(?SUP, ?IDS) end),
-    eventually(One, fun() -> length(ring_view:running(?SUP, [node()])) end, length(?IDS), 10000),
+    eventually(One, fun() -> length(ring_view:running(?SUP, [node()])) end, length(?IDS)),
     #{node := Node} = One,
     Client = ring_cluster:start_client("known_client", [Node]),
     [{one, One}, {client, Client} | Config].
@@ -36,7 +36,7 @@ one_that_was_called_is_known(Config) ->
     Pid = pid(One, Id),
     ?assertEqual(undefined, in(Client, fun() -> supervisorring_places:pid({?SUP, Id}) end)),
     ?assertEqual(1, in(Client, fun() -> supervisorring:call(?SUP, Id, increment) end)),
-    eventually(Client, fun() -> supervisorring_places:pid({?SUP, Id}) end, Pid, 5000),
+    eventually(Client, fun() -> supervisorring_places:pid({?SUP, Id}) end, Pid),
     ?assertEqual(2, in(Client, fun() -> supervisorring:call(?SUP, Id, increment) end)).
 
 one_that_was_looked_up_is_known(Config) ->
@@ -44,17 +44,17 @@ one_that_was_looked_up_is_known(Config) ->
     [Id | _] = ?IDS,
     Pid = pid(One, Id),
     ?assertEqual(Pid, in(Client, fun() -> supervisorring:whereis_name({?SUP, Id}) end)),
-    eventually(Client, fun() -> supervisorring_places:pid({?SUP, Id}) end, Pid, 5000).
+    eventually(Client, fun() -> supervisorring_places:pid({?SUP, Id}) end, Pid).
 
 a_restarted_one_is_found_anew(Config) ->
     #{one := One, client := Client} = maps:from_list(Config),
     [Id | _] = ?IDS,
     Old = known(Client, Id),
     in(One, fun() -> exit(Old, kill) end),
-    eventually(One, fun() -> is_pid(supervisorring:whereis_name({?SUP, Id})) end, true, 5000),
+    eventually(One, fun() -> is_pid(supervisorring:whereis_name({?SUP, Id})) end, true),
     New = pid(One, Id),
     ?assertNotEqual(Old, New),
-    eventually(Client, fun() -> supervisorring:whereis_name({?SUP, Id}) end, New, 5000),
+    eventually(Client, fun() -> supervisorring:whereis_name({?SUP, Id}) end, New),
     ?assertEqual(1, in(Client, fun() -> supervisorring:call(?SUP, Id, increment) end)).
 
 %% A caller that was killed cannot say that its call is over.
@@ -64,15 +64,15 @@ it_moves_when_its_callers_are_gone(Config) ->
     in(Client, fun() ->
         Callers = [spawn(fun() -> supervisorring:call(?SUP, Id, never_answered, infinity) end)
                    || Id <- ?IDS],
-        eventually(fun() -> ets:info(supervisorring_places_tickets, size) end, length(?IDS), 5000),
+        eventually(fun() -> ets:info(supervisorring_places_tickets, size) end, length(?IDS)),
         [exit(Caller, kill) || Caller <- Callers]
     end),
     #{node := Node} = One,
     Two = ring_cluster:start_dropin("known2", #{join => [Node]}),
-    eventually(Two, fun ring_cluster:is_ready/0, true, 10000),
+    eventually(Two, fun ring_cluster:is_ready/0, true),
     {ok, _} = in(Two, fun() -> move_child:start(?SUP, ?IDS) end),
     %% An open call would be waited for, for a minute.
-    eventually(Two, fun() -> ring_view:misplaced(?SUP, ?IDS, [Node, node()]) end, {[], []}, 20000),
+    eventually(Two, fun() -> ring_view:misplaced(?SUP, ?IDS, [Node, node()]) end, {[], []}),
     ?assertEqual([1 || _ <- ?IDS], in(Client, fun() ->
         [supervisorring:call(?SUP, Id, increment) || Id <- ?IDS]
     end)).
@@ -82,7 +82,7 @@ a_named_one_comes_to_a_node_that_calls_it(Config) ->
     #{one := One} = maps:from_list(Config),
     #{node := Node} = One,
     Two = ring_cluster:start_dropin("known3", #{join => [Node]}),
-    eventually(Two, fun ring_cluster:is_ready/0, true, 10000),
+    eventually(Two, fun ring_cluster:is_ready/0, true),
     {ok, _} = in(Two, fun() -> move_child:start(?SUP, ?IDS) end),
     [in(Member, fun() ->
          {ok, Sup} = supervisorring_plain:start_link([{name, ?NAMED}]),
@@ -96,13 +96,13 @@ a_named_one_comes_to_a_node_that_calls_it(Config) ->
         Unknown = fun() ->
             [Id || Id <- Ids, not is_pid(supervisorring_places:pid({?NAMED, Id}))]
         end,
-        eventually(Unknown, [], 5000)
+        eventually(Unknown, [])
     end),
     ok = in(One, fun() -> supervisorring:drain() end),
     Homes = fun() ->
         lists:usort([node(supervisorring:whereis_name({?NAMED, Id})) || Id <- Ids])
     end,
-    eventually(Two, Homes, [ring_cluster:node_name("known3")], 20000),
+    eventually(Two, Homes, [ring_cluster:node_name("known3")]),
     in(Two, fun() -> [supervisorring:call(?NAMED, Id, increment) || Id <- Ids] end).
 
 %% Each whereis/2 waited a second for the node.
@@ -121,7 +121,7 @@ a_paused_node_is_asked_only_once(Config) ->
 
     "" = os:cmd("kill -CONT " ++ OsPid),
     in(Client, fun() ->
-        eventually(fun() -> supervisorring_liveness:is_late(Node) end, false, 5000),
+        eventually(fun() -> supervisorring_liveness:is_late(Node) end, false),
         ok = sys:suspend(supervisorring_places),
         Monitor = monitor(process, Old),
         exit(Old, kill),
@@ -140,6 +140,6 @@ pid(Member, Id) ->
 known(Client, Id) ->
     in(Client, fun() ->
         _ = supervisorring:call(?SUP, Id, state),
-        eventually(fun() -> is_pid(supervisorring_places:pid({?SUP, Id})) end, true, 5000),
+        eventually(fun() -> is_pid(supervisorring_places:pid({?SUP, Id})) end, true),
         supervisorring_places:pid({?SUP, Id})
     end).

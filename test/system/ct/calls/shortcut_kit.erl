@@ -6,9 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3, eventually/4]).
-
--define(SETTLE_MS, 30000).
+-import(eventually, [eventually/2, eventually/3]).
 
 %% Members
 
@@ -39,7 +37,7 @@ keep(Start) ->
 
 await_owners(Members) ->
     Nodes = lists:sort([Node || #{node := Node} <- Members]),
-    [eventually(Member, fun() -> owners(Sup) end, Nodes, ?SETTLE_MS)
+    [eventually(Member, fun() -> owners(Sup) end, Nodes)
      || Member <- Members, Sup <- [listed, handled]],
     ok.
 
@@ -78,7 +76,7 @@ count_calls(Node, {Module, _, _} = Function, Fun) ->
     Count.
 
 await_greeting(Node) ->
-    eventually(fun() -> supervisorring_greetings:is_answered(Node) end, true, ?SETTLE_MS).
+    eventually(fun() -> supervisorring_greetings:is_answered(Node) end, true).
 
 %% Returns a function that waits for the result.
 async(Fun) ->

@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(SUP, stopped_owner).
 %% Each change, and what it returns where nothing happens.
@@ -96,13 +96,13 @@ ring() ->
     {Owner, Other, Requests}.
 
 prepare(Callers, Owner) ->
-    eventually(fun() -> length(supervisorring_ring:up(?SUP)) end, 2, 15000),
+    eventually(fun() -> length(supervisorring_ring:up(?SUP)) end, 2),
     Ways = [{Caller, Change} || Caller <- Callers, Change <- ?CHANGES],
     Owned = [Id || Id <- lists:seq(1, 200), supervisorring:find(?SUP, Id) =:= Owner],
     Requests = lists:zipwith(fun({Caller, Change}, Id) -> {Caller, Change, Id} end,
                              Ways, lists:sublist(Owned, length(Ways))),
-    [eventually(fun() -> catch erpc:call(Caller, supervisorring, find, [?SUP, Id]) end, Owner,
-                15000) || {Caller, _, Id} <- Requests],
+    [eventually(fun() -> catch erpc:call(Caller, supervisorring, find, [?SUP, Id]) end, Owner)
+     || {Caller, _, Id} <- Requests],
     [{ok, _} = supervisorring:start_child(?SUP, spec(Id))
      || {_, {Change, _}, Id} <- Requests, Change =/= start_child],
     Requests.

@@ -4,7 +4,8 @@
 
 -compile([export_all, nowarn_export_all]).
 
--import(scripted_kit, [each/3, eventually/2, flag/0, new_id/1, run/2, set/1]).
+-import(scripted_kit, [each/3, flag/0, new_id/1, run/2, set/1]).
+-import(eventually, [eventually/2]).
 
 suite() -> [{timetrap, {seconds, 120}}].
 

@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(SUP, on_c_nodes).
 -define(ID, 1).
@@ -64,9 +64,9 @@ repeats_a_call_that_crossed_the_exit(#{os_pid := OsPid}, Reason) ->
     Old = exit_behind_the_cache(Reason),
     ring_cluster:freeze(integer_to_list(OsPid)),
     {Caller, _} = Call = spawn_call(Old, get),
-    eventually(fun() -> process_info(Caller, status) end, {status, waiting}, 5000),
+    eventually(fun() -> process_info(Caller, status) end, {status, waiting}),
     ok = sys:resume(supervisorring_places),
-    eventually(fun() -> supervisorring_places:pid({?SUP, ?ID}) end, undefined, 5000),
+    eventually(fun() -> supervisorring_places:pid({?SUP, ?ID}) end, undefined),
     "" = os:cmd("kill -CONT " ++ integer_to_list(OsPid)),
     ?assertEqual({reply, 0}, outcome(Call)).
 
@@ -74,7 +74,7 @@ drops_a_reply_after_the_timeout() ->
     unmonitored(?ID),
     Count = call(?ID, get),
     ?assertExit({timeout, _}, supervisorring:call(?SUP, ?ID, {job, self(), 1000}, 100)),
-    eventually(fun() -> call(?ID, get) end, Count + 1, 5000),
+    eventually(fun() -> call(?ID, get) end, Count + 1),
     ?assertEqual([began], flush()).
 
 reports_a_refused_request() ->
@@ -89,8 +89,8 @@ outlasts_the_location_cache() ->
     {Pid, {Caller, _} = Job} = begin_job(60000),
     Cache = whereis(supervisorring_places),
     exit(Cache, kill),
-    eventually(fun() -> lists:member(whereis(supervisorring_places), [Cache, undefined]) end, false,
-               5000),
+    eventually(fun() -> lists:member(whereis(supervisorring_places), [Cache, undefined]) end,
+               false),
 
     IsHelper = fun(Watcher) ->
         node(Watcher) =:= node() andalso process_info(Watcher, parent) =:= {parent, Caller}
@@ -99,7 +99,7 @@ outlasts_the_location_cache() ->
         {_, Watchers} = erpc:call(node(Pid), erlang, process_info, [Pid, monitored_by]),
         lists:member(Caller, Watchers) orelse lists:any(IsHelper, Watchers)
     end,
-    eventually(HasOwnMonitor, true, 5000),
+    eventually(HasOwnMonitor, true),
     exit(Pid, kill),
     ?assertEqual({exit, killed}, outcome(Job)).
 
@@ -112,10 +112,10 @@ calls_outlast_handoffs(Config) ->
     Homes = fun() -> lists:usort([node(supervisorring:locate(?SUP, Id)) || Id <- Ids]) end,
 
     #{node := Second} = c_node("cpp2", Member, Config),
-    eventually(Member, fun() -> catch Homes() end, [node_name("cpp1"), Second], 20000),
+    eventually(Member, fun() -> catch Homes() end, [node_name("cpp1"), Second]),
     ring_cluster:signal(First, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(First, 30000)),
-    eventually(Member, fun() -> catch Homes() end, [Second], 20000),
+    ?assertEqual(0, ring_cluster:await_exit(First)),
+    eventually(Member, fun() -> catch Homes() end, [Second]),
 
     [in(Beam, fun() ->
          Monitor = monitor(process, Counter),
@@ -162,7 +162,7 @@ unmonitored(Id) ->
         after supervisorring_places:leave(Key)
         end
     end,
-    eventually(IsOffered, true, 10000),
+    eventually(IsOffered, true),
     call(Id, get),
     supervisorring_places:pid(Key).
 
@@ -198,7 +198,7 @@ ring(Config, Ids) ->
     [#{node := Node} = Member] = dropin_kit:members(["member"]),
     server_kit:supervise(Member, [{name, ?SUP}, {members, native}, {max_restarts, 1000}]),
     CNode = c_node("cpp1", Member, Config),
-    eventually(Member, fun() -> supervisorring_ring:up(?SUP) end, [node_name("cpp1")], 15000),
+    eventually(Member, fun() -> supervisorring_ring:up(?SUP) end, [node_name("cpp1")]),
 
     Specs = [#{id => Id, start => {handoff_worker, start_link, [Id]}} || Id <- Ids],
     in(Member, fun() -> [{ok, _} = supervisorring:start_child(?SUP, Spec) || Spec <- Specs] end),

@@ -8,10 +8,9 @@
 -import(added_child, [start/1, start_here/1, start_from_all/2, await_running/3, spec/1]).
 -import(dropin_kit, [members/1]).
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(SUP, added).
--define(SETTLE_MS, 30000).
 
 suite() -> [{timetrap, {seconds, 120}}].
 
@@ -75,7 +74,7 @@ what_does_not_start_is_not_kept(Config) ->
                           #{named := true} <- [in(Member, fun() ->
                                                    supervisorring:explain(?SUP, Id)
                                                end)]]
-               end, [], ?SETTLE_MS).
+               end, []).
 
 answer(What) -> What.
 
@@ -98,7 +97,7 @@ a_change_outlives_the_node_that_makes_it(_Config) ->
     GoOn = fun() ->
         [begin
              Before = in(At, fun() -> ets:info(answers, size) end),
-             eventually(At, fun() -> ets:info(answers, size) > Before + 500 end, true, ?SETTLE_MS)
+             eventually(At, fun() -> ets:info(answers, size) > Before + 500 end, true)
          end || At <- Callers]
     end,
     GoOn(),
@@ -152,7 +151,7 @@ a_ring_that_was_killed_as_a_whole_runs_them_again(_Config) ->
     in(Dev, fun() -> {ok, _} = start_here([{members, native}]) end),
     Names = ["power1", "power2", "power3"],
     Programs = [start_program(Name) || Name <- Names],
-    eventually(Dev, fun() -> length(ring_view:up(node())) end, 4, ?SETTLE_MS),
+    eventually(Dev, fun() -> length(ring_view:up(node())) end, 4),
     Ids = [{room, N} || N <- lists:seq(1, 40)],
     [{ok, _} = in(Dev, fun() -> supervisorring:start_child(?SUP, native(Id)) end) || Id <- Ids],
     ring_cluster:stop_beam(Dev),
@@ -162,7 +161,7 @@ a_ring_that_was_killed_as_a_whole_runs_them_again(_Config) ->
     [start_program(Name) || Name <- Names],
     eventually(Again, fun() ->
         lists:sort([Id || {Id, Pid, _, _} <- supervisorring:which_children(?SUP), is_pid(Pid)])
-    end, Ids, ?SETTLE_MS).
+    end, Ids).
 
 %% Under 16 callers. KILLS: how often, 3 unless it is given.
 what_was_answered_outlives_the_whole_ring_again_and_again(_Config) ->
@@ -173,7 +172,7 @@ what_was_answered_outlives_the_whole_ring_again_and_again(_Config) ->
     [begin
         Members = synced_members(Names),
         Before = in(Client, fun() -> ets:info(known, size) end),
-        eventually(Client, fun() -> ets:info(known, size) > Before + 200 end, true, ?SETTLE_MS),
+        eventually(Client, fun() -> ets:info(known, size) > Before + 200 end, true),
         ring_cluster:kill_together(Members),
         [ring_cluster:stop_beam(Member) || Member <- Members]
      end || _ <- lists:seq(1, Kills)],
@@ -188,7 +187,7 @@ what_was_answered_outlives_the_whole_ring_again_and_again(_Config) ->
         Running = [Id || {Id, Pid, _, _} <- supervisorring:which_children(?SUP), is_pid(Pid)],
         {Answered(runs) -- Running, Answered(deleted) -- (Answered(deleted) -- Running),
          Running -- lists:usort(Running)}
-    end, {[], [], []}, ?SETTLE_MS).
+    end, {[], [], []}).
 
 synced_members(Names) ->
     Members = dropin_kit:members(Names, #{sync => true}),
@@ -228,12 +227,11 @@ what_ended_normally_is_gone_everywhere(_Config) ->
     {Ended, Kept} = lists:split(20, Ids),
     [ok = in(Second, fun() -> supervisorring:call(?SUP, Id, stop) end) || Id <- Ended],
     [Again | _] = Ended,
-    eventually(Second, fun() -> supervisorring:whereis_name({?SUP, Again}) end, undefined,
-               ?SETTLE_MS),
+    eventually(Second, fun() -> supervisorring:whereis_name({?SUP, Again}) end, undefined),
     {ok, _} = in(Second, fun() -> supervisorring:start_child(?SUP, spec(Again)) end),
     eventually(First, fun() ->
         lists:sort([Id || {Id, _, _, _} <- supervisorring:which_children(?SUP)])
-    end, [Again | Kept], ?SETTLE_MS),
+    end, [Again | Kept]),
     ring_cluster:stop_beam(Third),
     await_running(First, [Again | Kept], [First, Second]).
 
@@ -246,15 +244,14 @@ a_start_that_hangs_can_be_ended(Config) ->
             supervisorring:start_child(?SUP, (spec(hang))#{shutdown => 500})
         end))
     end),
-    eventually(fun() -> lists:sort([in(Member, Here) || Member <- Members]) end, [none, starting],
-               ?SETTLE_MS),
+    eventually(fun() -> lists:sort([in(Member, Here) || Member <- Members]) end, [none, starting]),
     ?assertEqual(ok, in(Second, fun() -> supervisorring:terminate_child(?SUP, hang) end)),
     receive {'DOWN', Starter, _, _, Answer} -> ?assertMatch({error, {killed, _}}, Answer) end,
     eventually(fun() ->
         [{in(Member, Here), in(Member, fun() ->
              #{named := Named} = supervisorring:explain(?SUP, hang), Named
          end)} || Member <- Members]
-    end, [{none, false}, {none, false}], ?SETTLE_MS).
+    end, [{none, false}, {none, false}]).
 
 %% It moves with the ring, and ends with its node.
 a_temporary_child_is_restarted_by_nothing(Config) ->
@@ -271,10 +268,10 @@ a_temporary_child_is_restarted_by_nothing(Config) ->
     eventually(First, fun() ->
         All = Running(),
         {length(All), length(lists:usort([On || {_, On} <- All]))}
-    end, {30, 2}, ?SETTLE_MS),
+    end, {30, 2}),
     Here = lists:sort([Id || {Id, On} <- in(First, Running), On =:= Node]),
     ring_cluster:stop_beam(Second),
-    eventually(First, fun() -> ring_view:up(node()) end, [Node], ?SETTLE_MS),
+    eventually(First, fun() -> ring_view:up(node()) end, [Node]),
     await_running(First, Here, [First]).
 
 %% One node after the other gets a version of the supervisor without a handler.
@@ -302,7 +299,7 @@ a_list_of_ones_own_is_copied(_Config) ->
     await_running(hd(After), Ids, After),
     [eventually(Member, fun() ->
          [Id || Id <- Ids, not maps:get(named, supervisorring:explain(?SUP, Id))]
-     end, [], ?SETTLE_MS) || Member <- After].
+     end, []) || Member <- After].
 
 start_listed(Handler) ->
     dropin_kit:define(?SUP, "init(_) -> {ok, {#{}, [" ++ Handler ++ "]}}."),
@@ -335,8 +332,7 @@ all_are_started_although_the_caller_dies(_Config) ->
             supervisorring:start_children(?SUP, Specs)
         end),
         receive {'DOWN', Monitor, _, _, Reason} -> ?assertEqual(killed, Reason) end,
-        eventually(fun() -> map_get(active, supervisorring:count_children(?SUP)) end, 1000,
-                   ?SETTLE_MS)
+        eventually(fun() -> map_get(active, supervisorring:count_children(?SUP)) end, 1000)
     end).
 
 kill(Name) -> exit(whereis(Name), kill), ignore.
@@ -346,12 +342,12 @@ beside_a_legacy_member_a_handler_is_needed(_Config) ->
     [Beam] = members(["beside"]),
     start([Beam]),
     #{node := Old} = ring_cluster:start_legacy("beside_old", [maps:get(node, Beam)]),
-    eventually(Beam, fun() -> lists:member(Old, ring_view:up(node())) end, true, ?SETTLE_MS),
+    eventually(Beam, fun() -> lists:member(Old, ring_view:up(node())) end, true),
     eventually(Beam, fun() ->
         Id = erlang:unique_integer([positive]),
         {error, {cannot_match_handler, Id}}
             =:= supervisorring:start_child(?SUP, {added_child, [{id, Id}]})
-    end, true, ?SETTLE_MS).
+    end, true).
 
 %% What the cases share
 

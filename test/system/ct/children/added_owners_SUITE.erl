@@ -8,10 +8,9 @@
                       spec/1]).
 -import(dropin_kit, [members/1, members/2]).
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/2, eventually/4]).
+-import(eventually, [eventually/1, eventually/3]).
 
 -define(SUP, added).
--define(SETTLE_MS, 30000).
 
 suite() -> [{timetrap, {seconds, 120}}].
 
@@ -27,7 +26,7 @@ a_pinned_child_runs_where_it_was_told_to(_Config) ->
     [{ok, _} = in(First, fun() -> supervisorring:start_child(?SUP, (spec(Id))#{node => Third}) end)
      || Id <- Ids],
     [eventually(Each, fun() -> lists:usort([supervisorring:find(?SUP, Id) || Id <- Ids]) end,
-                [Third], ?SETTLE_MS) || Each <- Members],
+                [Third]) || Each <- Members],
     await_running(First, Ids, [Last]),
     %% It took the place of the child that ran, and had none of its state.
     ?assertMatch({error, {already_started, Pid}} when node(Pid) =:= Third,
@@ -81,7 +80,7 @@ a_child_can_wait_for_its_node(_Config) ->
 
 await_waiting(Asked, Ids) ->
     eventually(Asked, fun() -> lists:sort(supervisorring:which_children(?SUP)) end,
-               [{Id, undefined, worker, [added_child]} || Id <- Ids], ?SETTLE_MS).
+               [{Id, undefined, worker, [added_child]} || Id <- Ids]).
 
 %% A BEAM hands its children over by start_child, too.
 a_member_starts_no_more_than_it_may(_Config) ->
@@ -132,7 +131,7 @@ a_larger_machine_owns_more(_Config) ->
 %% Of each child, when all members agree where it belongs and it runs there.
 settled_pids([Asked | _] = Members, Ids) ->
     Nodes = [Node || #{node := Node} <- Members],
-    [eventually(Member, fun() -> ring_view:misplaced(?SUP, Ids, Nodes) end, {[], []}, ?SETTLE_MS)
+    [eventually(Member, fun() -> ring_view:misplaced(?SUP, Ids, Nodes) end, {[], []})
      || Member <- Members],
     in(Asked, fun() -> ring_view:running(?SUP, Nodes) end).
 
@@ -153,7 +152,7 @@ a_node_that_lacks_a_module_stays_out(_Config) ->
     Program = ring_cluster:run_ringnode("lacks", ring_cluster:run_args("lacks") ++ Args),
     eventually(fun() ->
         string:find(ring_cluster:log(Program), "added_child for the child") =/= nomatch
-    end, ?SETTLE_MS),
+    end),
     ?assertEqual([Node], in(Beam, fun() -> ring_view:up(node()) end)),
     await_running(Beam, Ids, [Beam]),
     ?assert(length(string:split(ring_cluster:log(Program), "\n", all)) < 20).
@@ -169,7 +168,7 @@ a_child_without_a_class_is_left_to_the_beams(_Config) ->
         #{excluded := Excluded} = supervisorring:explain(?SUP, 1),
         {ring_view:up(node()), Excluded}
     end,
-    eventually(Dev, State, {[Beam, Cpp], []}, ?SETTLE_MS),
+    eventually(Dev, State, {[Beam, Cpp], []}),
     Ids = lists:seq(1, 30),
     Started = in(Dev, fun() -> [supervisorring:start_child(?SUP, spec(Id)) || Id <- Ids] end),
     ?assertEqual([], [Answer || Answer <- Started, not is_started(Answer)]),
@@ -183,4 +182,4 @@ a_child_without_a_class_is_left_to_the_beams(_Config) ->
          ok = supervisorring:terminate_child(?SUP, Id),
          supervisorring:delete_child(?SUP, Id)
      end) || Id <- Ids],
-    eventually(Dev, fun() -> supervisorring:which_children(?SUP) end, [], ?SETTLE_MS).
+    eventually(Dev, fun() -> supervisorring:which_children(?SUP) end, []).

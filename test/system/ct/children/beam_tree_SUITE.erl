@@ -7,7 +7,7 @@
 
 -import(dropin_kit, [supervisor/1, await/1, await_gone/1, stop_program/0, lines/2]).
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2]).
+-import(eventually, [eventually/1]).
 
 -define(SUP, 'Elixir.BeamSup').
 
@@ -138,8 +138,8 @@ a_supervisor_that_gives_up_is_started_again_with_its_children(Config) ->
              catch gen_server:call(?SUP, {end_with, shutdown}),
              await_gone(Local),
              ?assertNot(is_process_alive(A))
-         end || _ <- [1, 2], eventually(fun() -> is_pid(whereis(a)) end, 5000) =:= ok],
-        eventually(fun() -> is_pid(whereis(a)) end, 5000),
+         end || _ <- [1, 2], eventually(fun() -> is_pid(whereis(a)) end) =:= ok],
+        eventually(fun() -> is_pid(whereis(a)) end),
         unlink(Global),
         Monitor = monitor(process, Global),
         catch gen_server:call(?SUP, {end_with, shutdown}),

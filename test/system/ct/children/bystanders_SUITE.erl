@@ -7,11 +7,10 @@
 
 -import(ring_cluster, [in/2]).
 -import(dropin_kit, [await_gone/1]).
--import(eventually, [eventually/2, eventually/3]).
+-import(eventually, [eventually/1, eventually/2]).
 
 -define(SUP, workers).
 -define(KINDS, [{Link, Traps} || Link <- [linked, spawned], Traps <- [true, false]]).
--define(SETTLE_MS, 10000).
 
 suite() -> [{timetrap, {seconds, 60}}].
 
@@ -45,7 +44,7 @@ after_end(End, Sup) when End =:= terminate; End =:= crash ->
         terminate -> ok = supervisor:terminate_child(Sup, End);
         crash -> exit(Pid, kill)
     end,
-    eventually(fun() -> supervisor:which_children(Sup) end, [], ?SETTLE_MS),
+    eventually(fun() -> supervisor:which_children(Sup) end, []),
     shared();
 after_end(Init, Sup) ->
     _ = supervisor:start_child(Sup, spec(Init, Init)),
@@ -95,10 +94,10 @@ handoffs_leave_shared_processes_alone(Config) ->
     dropin_kit:await_up([Beam, member("target", [Source])]),
     in(Beam, fun() ->
         {ok, Old} = supervisorring:start_child(?SUP, (spec(moving, ok))#{node => Source}),
-        eventually(fun supervisorring:drain/0, ok, ?SETTLE_MS),
+        eventually(fun supervisorring:drain/0, ok),
         await_gone(receive {child, Candidate} when Candidate =/= Old -> Candidate end),
         persistent_term:put(?MODULE, ok),
-        eventually(fun() -> not is_process_alive(Old) end, ?SETTLE_MS),
+        eventually(fun() -> not is_process_alive(Old) end),
         [assert_untouched(shared()) || _ <- [old, discarded, adopted]]
     end).
 
@@ -107,7 +106,7 @@ a_program_that_has_ended_gets_no_signal(Config) ->
     in(Config, fun() ->
         OsPid = ring_cluster:program_pid(),
         ok = supervisorring:leave(),
-        eventually(fun() -> dropin_kit:is_gone(OsPid) end, ?SETTLE_MS),
+        eventually(fun() -> dropin_kit:is_gone(OsPid) end),
         1 = erlang:trace_pattern({os, cmd, 1}, true, [call_count]),
         ok = application:stop(supervisorring),
         ?assertEqual({call_count, 0}, erlang:trace_info({os, cmd, 1}, call_count))

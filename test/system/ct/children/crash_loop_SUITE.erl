@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(SUP, looping_sup).
 -define(GOOD, lists:seq(1, 20)).
@@ -25,11 +25,11 @@ siblings_notice_nothing(Config) ->
     File = break(Config),
     {ok, _} = ask(First, start_child, [failing_child:spec(bad, later, File)]),
     [await_exit(Member, bad, {backoff, ?REASON}) || Member <- Members],
-    eventually(fun() -> listed(First, bad) end, [restarting], 5000),
+    eventually(fun() -> listed(First, bad) end, [restarting]),
     eventually(fun() -> ask(First, ensure_started, [failing_child:spec(bad, later, File)]) end,
-               {error, restarting}, 5000),
+               {error, restarting}),
     ok = file:delete(File),
-    eventually(fun() -> ask(First, restart_child, [bad]), is_pid(call(First, bad)) end, true, 5000),
+    eventually(fun() -> ask(First, restart_child, [bad]), is_pid(call(First, bad)) end, true),
     ?assertEqual(Pids, pids(First)).
 
 operators_see_it(Config) ->
@@ -42,7 +42,7 @@ operators_see_it(Config) ->
     end),
     File = crash_in_init(Config, Member),
     Shows = fun(Read, Pattern) ->
-        eventually(fun() -> re:run(element(2, Read()), Pattern, [{capture, none}]) end, match, 5000)
+        eventually(fun() -> re:run(element(2, Read()), Pattern, [{capture, none}]) end, match)
     end,
     Command = fun(Args) -> ring_cluster:command(Node, Args) end,
     Shows(fun() -> Command(["status"]) end, "bad: CRASH LOOP: shutdown: bad_row; next attempt in"),
@@ -69,11 +69,11 @@ a_child_in_backoff_follows_the_ring(Config) ->
     File = crash_in_init(Config, First),
     {Owner, #{node := Next} = Other} = owner(Members, bad),
     ok = in(Owner, fun supervisorring:drain/0),
-    eventually(fun() -> [Id || #{id := Id} <- failures(Other)] end, [bad], 10000),
+    eventually(fun() -> [Id || #{id := Id} <- failures(Other)] end, [bad]),
     await_exit(Owner, bad, {backoff, ?REASON}),
     ?assertEqual([restarting], listed(Owner, bad)),
     ok = file:delete(File),
-    eventually(fun() -> catch node(call(Owner, bad)) end, Next, 35000).
+    eventually(fun() -> catch node(call(Owner, bad)) end, Next).
 
 %% After a failover the children are in no supervisor's table, and nothing escalates.
 a_failed_first_start_can_be_changed(Config) ->
@@ -86,14 +86,14 @@ a_failed_first_start_can_be_changed(Config) ->
     ok = file:write_file(File, <<>>),
     ring_cluster:stop_beam(Owner),
     eventually(fun() -> lists:sort([Id || #{id := Id, reason := ?REASON} <- failures(Other)]) end,
-               Ids, 15000),
+               Ids),
     ?assertEqual([[restarting] || _ <- Ids], [listed(Other, Id) || Id <- Ids]),
     ?assertEqual(length(?GOOD ++ Ids), maps:get(specs, ask(Other, count_children, []))),
     ?assertEqual(ok, ask(Other, terminate_child, [Terminated])),
     ?assertEqual(ok, ask(Other, delete_child, [Deleted])),
     ?assertEqual({error, ?REASON}, ask(Other, restart_child, [Restarted])),
     ok = file:delete(File),
-    eventually(fun() -> failures(Other) end, [], 35000),
+    eventually(fun() -> failures(Other) end, []),
     ?assertMatch([[undefined], [Pid], []] when is_pid(Pid),
                  [listed(Other, Id) || Id <- [Terminated, Restarted, Deleted]]).
 
@@ -104,7 +104,7 @@ a_start_that_hangs_can_be_terminated(Config) ->
     {Owner, Other} = owner(Members, bad),
     ok = file:write_file(File, <<>>),
     ring_cluster:stop_beam(Owner),
-    eventually(fun() -> catch maps:get(here, ask(Other, explain, [bad])) end, starting, 15000),
+    eventually(fun() -> catch maps:get(here, ask(Other, explain, [bad])) end, starting),
     ?assertEqual(ok, ask(Other, terminate_child, [bad])),
     ok = file:delete(File),
     timer:sleep(1000),
@@ -127,7 +127,7 @@ escalates_once(Config, Env) ->
     ok = file:write_file(File, <<>>),
     in(First, fun() -> [gen_server:cast(Pid, crash) || Pid <- Pids] end),
     Global = fun() -> whereis(supervisorring_global:global_name(?SUP)) end,
-    [eventually(Member, Global, undefined, 15000) || Member <- Members],
+    [eventually(Member, Global, undefined) || Member <- Members],
     [ok = in(Member, fun() -> application:stop(supervisorring) end) || Member <- Members],
     lists:foreach(fun ring_cluster:stop_beam/1, Members),
 
@@ -147,7 +147,7 @@ an_anonymous_function_gets_one_warning(_Config) ->
     Add(external, fun lists:sum/1),
     [Add({closure, N}, fun() -> N end) || N <- [1, 2, 3]],
     Warnings = fun() -> dropin_kit:lines(Member, "will not survive a code change") end,
-    eventually(fun() -> length(Warnings()) end, 1, 5000),
+    eventually(fun() -> length(Warnings()) end, 1),
     ?assertNotEqual(nomatch, string:find(hd(Warnings()), "child {closure,1} of looping_sup")).
 
 %% Helpers
@@ -156,10 +156,10 @@ ring(Names, Env, Options) ->
     [First | _] = Members = dropin_kit:members(Names, Env),
     [supervise(Member, Options) || Member <- Members],
     Owners = fun() -> length(lists:usort([ask(First, find, [Id]) || Id <- lists:seq(1, 99)])) end,
-    eventually(Owners, length(Members), 10000),
+    eventually(Owners, length(Members)),
     [{ok, _} = ask(First, start_child, [failing_child:spec(Id)]) || Id <- ?GOOD],
     Misplaced = fun() -> ring_view:misplaced(?SUP, ?GOOD, [Node || #{node := Node} <- Members]) end,
-    eventually(First, Misplaced, {[], []}, 10000),
+    eventually(First, Misplaced, {[], []}),
     Members.
 
 supervise(Member, Options) -> server_kit:supervise(Member, [{name, ?SUP} | Options]).
@@ -189,7 +189,7 @@ call(Member, Id) ->
         end
     end).
 
-await_exit(Member, Id, Reason) -> eventually(fun() -> call(Member, Id) end, {exit, Reason}, 15000).
+await_exit(Member, Id, Reason) -> eventually(fun() -> call(Member, Id) end, {exit, Reason}).
 
 pids(Member) -> [call(Member, Id) || Id <- ?GOOD].
 

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 -import(deployed_sup, [counter/2]).
 
 -define(SUP, deployed).
@@ -39,7 +39,7 @@ a_node_with_other_code_takes_no_child_away(Config) ->
     A = ring(statics(?IDS, 1), Config),
     B = beam("b", ["a"], statics([], 2), Config),
     Refusals = fun() -> dropin_kit:lines(A, "does not define this static child") =/= [] end,
-    eventually(Refusals, true, 15000),
+    eventually(Refusals, true),
     ok = in(B, fun() -> supervisorring:leave([forget]) end),
     await(A, [{Id, 1, 7} || Id <- ?IDS]).
 
@@ -63,8 +63,7 @@ a_c_node_follows_the_switch_to_the_built_in_list(Config) ->
     ?assertEqual({ok, length(?IDS)}, ask(A, copy_list, [])),
     B = replace(A, {#{}, []}, Config),
     X = node_name("x"),
-    eventually(B, fun() -> element(2, element(3, dropin_kit:ask(X, definition, [?SUP]))) end, [],
-               10000),
+    eventually(B, fun() -> element(2, element(3, dropin_kit:ask(X, definition, [?SUP]))) end, []),
     ok = in(B, fun() -> dropin_kit:ask(X, carry_out_removal, [?SUP, 1]) end),
     await(B, [{Id, 0, 0} || Id <- tl(?IDS)]),
     ?assertEqual(length(?IDS), length(in(B, fun deployed_sup:get_all/0))).
@@ -95,18 +94,18 @@ fail_over(GetAll, Remove, Config) ->
     [{ok, _} = ask(A, start_child, [counter(Id, 0)]) || Id <- ?IDS],
     B = beam("b", ["a"], ?HANDLER, Config),
     Nodes = [node_name("a"), node_name("b")],
-    eventually(A, fun() -> ring_view:unsettled(?SUP, ?IDS, Nodes) end, [], 15000),
+    eventually(A, fun() -> ring_view:unsettled(?SUP, ?IDS, Nodes) end, []),
 
     deployed_sup:set_get_all(A, GetAll),
     in(A, fun() -> [ok = Remove(Id) || Id <- Deleted] end),
     [{ok, _} = ask(A, start_child, [counter(Id, 0)]) || Id <- Added],
     Starts = starts(A) + length(in(B, fun() -> supervisor:which_children(?SUP) end)),
     ring_cluster:stop_beam(B),
-    eventually(A, fun() -> ring_view:up(node()) end, [node_name("a")], 15000),
+    eventually(A, fun() -> ring_view:up(node()) end, [node_name("a")]),
 
     [?assertEqual({error, running}, ask(A, delete_child, [Id])) || Id <- Added],
     await(A, [{Id, 0, 0} || Id <- Kept ++ Added]),
-    eventually(fun() -> starts(A) end, Starts, 5000).
+    eventually(fun() -> starts(A) end, Starts).
 
 %% Counts the starts that nobody has asked for.
 starts(Beam) ->
@@ -130,7 +129,7 @@ ring({_Flags, Specs} = Definition, Config) ->
 beam(Name, Join, Definition, Config) ->
     Beam = ring_cluster:start_dropin(Name, #{join => [node_name(Seed) || Seed <- Join]}),
     deployed_sup:start(Beam, Definition, proplists:get_value(dir, Config)),
-    eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0, 15000),
+    eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0),
     Beam.
 
 replace(Old, Definition, Config) ->
@@ -150,10 +149,10 @@ await(Beam, Expected) ->
         {Id, Argument, gen_server:call(Pid, get)}
     end,
     All = fun() -> lists:sort(lists:map(Describe, supervisorring:which_children(?SUP))) end,
-    eventually(Beam, All, Expected, 15000).
+    eventually(Beam, All, Expected).
 
 await_holders(Beam, Names) ->
     Holders = fun() ->
         lists:usort([node(Pid) || {_, Pid, _, _} <- ask(Beam, which_children, [])])
     end,
-    eventually(Holders, lists:map(fun ring_cluster:node_name/1, Names), 15000).
+    eventually(Holders, lists:map(fun ring_cluster:node_name/1, Names)).

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 -import(shortcut_kit, [spec/1, start_at/1, async/1]).
 
 suite() -> [{timetrap, {seconds, 60}}].
@@ -48,7 +48,7 @@ terminating(Id, Pid) ->
     Terminated = async(fun() -> supervisorring:terminate_child(listed, Id) end),
     receive {terminating, Pid} -> ok end,
     IsEnding = fun() -> erpc:call(node(Pid), supervisorring_routing, is_ending, [listed, Id]) end,
-    eventually(IsEnding, true, 10000),
+    eventually(IsEnding, true),
 
     Ensured = async(fun() -> ensure(Id) end),
     timer:sleep(100),
@@ -63,7 +63,7 @@ moved(Id, Pid) ->
     ?assertEqual(2, gen_server:call(ensure(Id), increment)),
 
     ok = erpc:call(node(Pid), supervisorring, undrain, []),
-    eventually(fun() -> node(ensure(Id)) end, node(Pid), 20000).
+    eventually(fun() -> node(ensure(Id)) end, node(Pid)).
 
 it_returns_no_pid_of_a_failed_member(_Config) ->
     [Caller, #{node := Hanging} = Second, #{node := Dying} = Third] =
@@ -85,7 +85,7 @@ it_works_in_a_ring_with_the_last_release(_Config) ->
         [New, #{node := Old}] = shortcut_kit:mixed_ring(Root),
         in(New, fun() ->
             {Id, Pid} = start_at(Old),
-            eventually(fun() -> ensure(Id), ensured(Id) end, Pid, 10000),
+            eventually(fun() -> ensure(Id), ensured(Id) end, Pid),
             ?assertEqual(Pid, ensure(Id)),
             deleted(Id, Pid)
         end)
@@ -101,5 +101,5 @@ ensured(Id) -> supervisorring_places:ensured({listed, Id}, spec(Id)).
 cached(Id) ->
     Ensure = fun() -> ensure(Id) end,
     Starts = {supervisorring, start_child, 2},
-    eventually(fun() -> shortcut_kit:count_calls(node(), Starts, Ensure) end, 0, 10000),
+    eventually(fun() -> shortcut_kit:count_calls(node(), Starts, Ensure) end, 0),
     ensure(Id).

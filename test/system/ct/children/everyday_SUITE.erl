@@ -96,7 +96,7 @@ commands_reach_a_node_by_ipv6(_Config) ->
                                               ring_cluster:cookie_file(), "--data-dir",
                                               ring_cluster:data_dir("six")]),
             eventually:eventually(fun() -> ring_cluster:command('six@::1', ["ready"]) end,
-                                  {0, <<"ready\n">>}, 10000),
+                                  {0, <<"ready\n">>}),
             ?assertMatch({0, _}, ring_cluster:command('six@::1', ["leave"]))
     end.
 

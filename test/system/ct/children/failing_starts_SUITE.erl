@@ -6,7 +6,7 @@
 
 -import(ring_cluster, [in/2]).
 -import(shortcut_kit, [spec/1, ids_at/3, async/1]).
--import(eventually, [eventually/4]).
+-import(eventually, [eventually/3]).
 
 -define(MS, 30000).
 -define(SERVER, "init(_) -> {ok, 0}. handle_call(get, _, N) -> {reply, N, N}.").
@@ -50,7 +50,7 @@ start_while_owner_is_lost(Env) ->
 a_boot_waits_once_for_a_quorum(_Config) ->
     Members = dropin_kit:members(["a", "b", "c"], #{partitions => quorum}),
     Voters = fun() -> length(maps:get(voters, supervisorring:status())) end,
-    eventually(hd(Members), Voters, 3, ?MS),
+    eventually(hd(Members), Voters, 3),
     ring_cluster:kill_together(Members),
     store_kit:await_end(["a", "b", "c"]),
 
@@ -58,8 +58,7 @@ a_boot_waits_once_for_a_quorum(_Config) ->
     Boot = fun() ->
         [server_kit:supervise(Alone, [{name, Name}]) || Name <- [s1, s2, s3, s4, s5, s6, s7, s8]]
     end,
-    {Us, _} = timer:tc(Boot),
-    ?assert(Us < 20000000, Us).
+    promptness:within(20000, Boot).
 
 %% Each of them had the other BEAM search its code path for a module of the class's name.
 a_burst_of_activations_asks_each_beam_once(_Config) ->
@@ -99,4 +98,4 @@ a_state_that_nobody_can_load_is_seldom_tried(_Config) ->
     ?assert(length(Failures) < 200, length(Failures)),
 
     in(A, fun() -> Store(1) end),
-    eventually(A, Get, 7, ?MS).
+    eventually(A, Get, 7).

@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
 -define(SUP, handled).
 
@@ -41,7 +41,7 @@ program(Name, Args, Config) ->
 second_program(Config) ->
     #{node := N1} = proplists:get_value(cpp1, Config),
     C2 = program("cpp2", ["--join", atom_to_list(N1)], Config),
-    eventually(Config, fun() -> ring_view:up(N1) end, [N1, maps:get(node, C2)], 15000),
+    eventually(Config, fun() -> ring_view:up(N1) end, [N1, maps:get(node, C2)]),
     C2.
 
 list(Ids) ->
@@ -62,7 +62,7 @@ children_outlive_a_handler_that_fails(Config) ->
          answers(Config, How),
          sync(Config), sync(Config), sync(Config),
          Whole = "children of handled: odd_handler:get_all(): " ++ Line,
-         eventually(fun() -> is_list(string:find(text(C1), Whole)) end, 5000),
+         eventually(fun() -> is_list(string:find(text(C1), Whole)) end),
          sync(Config), sync(Config),
          ?assertEqual(Pids, running(Config)),
          ?assertEqual({Whole, 1}, {Whole, times(C1, Whole)})
@@ -74,10 +74,10 @@ children_outlive_a_handler_that_fails(Config) ->
     answers(Config, {error, no_database}),
     C2 = second_program(Config),
     eventually(fun() -> lists:usort([node(Pid) || {_, Pid} <- running(Config, C2)]) end,
-               [maps:get(node, C1), maps:get(node, C2)], 15000),
+               [maps:get(node, C1), maps:get(node, C2)]),
     answers(Config, list([d1, d2, d3, d4, d5])),
     sync(Config),
-    eventually(fun() -> times(C1, "odd_handler:get_all() answers again") end, 1, 5000),
+    eventually(fun() -> times(C1, "odd_handler:get_all() answers again") end, 1),
     await_running(Config, [d1, d2, d3, d4, d5, s1, s2]).
 
 %% The module is not there at first, is loaded, goes, and comes back.
@@ -88,19 +88,19 @@ a_missing_handler_module_is_waited_for(Config) ->
     await_running(Config, [s1, s2]),
     Undef = "late_handler:get_all(): {exception,undef",
     Again = "late_handler:get_all() answers again",
-    eventually(fun() -> times(C1, Undef) end, 1, 5000),
+    eventually(fun() -> times(C1, Undef) end, 1),
     sync(Config),
     load_late_handler(Dev),
     sync(Config),
     await_running(Config, All),
     in(Dev, fun() -> code:delete(late_handler), code:purge(late_handler) end),
     sync(Config),
-    eventually(fun() -> times(C1, Undef) end, 2, 5000),
+    eventually(fun() -> times(C1, Undef) end, 2),
     sync(Config),
     ?assertEqual(All, ids(running(Config))),
     load_late_handler(Dev),
     sync(Config),
-    eventually(fun() -> times(C1, Again) end, 2, 5000).
+    eventually(fun() -> times(C1, Again) end, 2).
 
 load_late_handler(Dev) ->
     in(Dev, fun() ->
@@ -117,7 +117,7 @@ children_outlive_the_handlers_node(Config) ->
     await_running(Config, All),
     ring_cluster:stop_beam(proplists:get_value(dev, Config)),
     sync(Config),
-    eventually(fun() -> times(C1, "odd_handler:get_all(): {erpc,noconnection}") end, 1, 15000),
+    eventually(fun() -> times(C1, "odd_handler:get_all(): {erpc,noconnection}") end, 1),
     ?assertEqual(All, ids(running(Config))),
     ring_cluster:kill(C2),
     await_running(Config, All),
@@ -125,7 +125,7 @@ children_outlive_the_handlers_node(Config) ->
     answers([{dev, Dev}], list([d1, d2, d3, d4, d5])),
     sync(Config),
     await_running(Config, lists:sort([d5 | All])),
-    eventually(fun() -> times(C1, "odd_handler:get_all() answers again") end, 1, 5000).
+    eventually(fun() -> times(C1, "odd_handler:get_all() answers again") end, 1).
 
 a_list_with_a_malformed_spec_only_adds(Config) ->
     C1 = proplists:get_value(cpp1, Config),
@@ -134,8 +134,7 @@ a_list_with_a_malformed_spec_only_adds(Config) ->
     answers(Config, {list, [setelement(3, my_sup:counter(bad), sometimes) | Good]}),
     sync(Config),
     await_running(Config, [d1, d2, d3, d4, d5, s1, s2]),
-    eventually(fun() -> times(C1, "is no child spec: {invalid_restart_type,sometimes}") end, 1,
-               5000),
+    eventually(fun() -> times(C1, "is no child spec: {invalid_restart_type,sometimes}") end, 1),
     C2 = second_program(Config),
     [begin sync(Config), timer:sleep(500) end || _ <- lists:seq(1, 11)],
     ?assertEqual([d1, d2, d3, d4, d5, s1, s2], ids(running(Config, C2))).
@@ -156,7 +155,7 @@ a_child_named_no_more_ends_at_the_next_ring_change(Config) ->
     timer:sleep(3000),
     ?assertEqual([d1, d2, d3, d4, s1, s2], ids(running(Config))),
     answers(Config, list([d1, d2])),
-    eventually(fun() -> sync(Config), ids(running(Config)) end, [d1, d2, s1, s2], 20000),
+    eventually(fun() -> sync(Config), ids(running(Config)) end, [d1, d2, s1, s2]),
     ?assertEqual(2, lists:sum([times(C, "is named by no handler any more: stopped")
                                || C <- [C1, C2]])),
     %% Named again, they are started.
@@ -174,7 +173,7 @@ a_child_that_matched_no_handler_ends_at_the_next_ring_change(Config) ->
                                                [?SUP, my_sup:counter(x1)]) end)),
     await_running(Config, [s1, s2, x1]),
     _ = second_program(Config),
-    eventually(fun() -> sync(Config), ids(running(Config)) end, [s1, s2], 25000).
+    eventually(fun() -> sync(Config), ids(running(Config)) end, [s1, s2]).
 
 %% Helpers
 
@@ -202,7 +201,7 @@ ids(Children) ->
     [Id || {Id, _} <- Children].
 
 await_running(Config, Ids) ->
-    eventually(fun() -> ids(running(Config)) end, Ids, 20000).
+    eventually(fun() -> ids(running(Config)) end, Ids).
 
 increment_all(Config) ->
     Running = running(Config),

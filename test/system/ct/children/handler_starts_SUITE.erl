@@ -54,11 +54,11 @@ a_slow_start_reaches_the_list(_Config) ->
         [?assertEqual({error, child_server_timeout}, Request()) || Request <- Requests],
 
         [receive {starting, Pid} -> Pid ! go end || _ <- Specs],
-        eventually:eventually(fun shortcut_kit:get_all/0, [spec(Id, Start)], 10000)
+        eventually:eventually(fun shortcut_kit:get_all/0, [spec(Id, Start)])
     end),
 
     Named = fun() -> maps:get(named, supervisorring:explain(listed, 1)) end,
-    eventually:eventually(Other, Named, true, 10000).
+    eventually:eventually(Other, Named, true).
 
 start_when_told(Observer) ->
     Observer ! {starting, self()},

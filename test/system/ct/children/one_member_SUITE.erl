@@ -6,7 +6,7 @@
 
 -import(dropin_kit, [define/2, supervisor/1, await/1, members/1, members/2, lines/1, lines/2]).
 -import(ring_cluster, [in/2, program_pid/0]).
--import(eventually, [eventually/2]).
+-import(eventually, [eventually/1]).
 
 -define(SUP, 'Elixir.BeamSup').
 
@@ -65,12 +65,12 @@ a_native_child_has_a_process(_Config) ->
         Monitor = monitor(process, n1),
         os:cmd("kill -KILL " ++ program_pid()),
         receive {'DOWN', Monitor, process, _, Reason} -> ?assertEqual(killed, Reason) end,
-        eventually(fun() -> is_pid(whereis(n1)) end, 5000),
+        eventually(fun() -> is_pid(whereis(n1)) end),
         ?assertEqual(1, gen_server:call(n1, increment)),
         Again = monitor(process, n1),
         exit(whereis(n1), shutdown),
         receive {'DOWN', Again, process, _, Reason2} -> ?assertEqual(shutdown, Reason2) end,
-        eventually(fun() -> is_pid(whereis(n1)) end, 5000),
+        eventually(fun() -> is_pid(whereis(n1)) end),
         Last = monitor(process, n1),
         unlink(Global),
         exit(Global, shutdown),
@@ -96,10 +96,10 @@ a_late_proxy_is_in_the_way_of_no_restart(_Config) ->
         eventually(fun() ->
             [{n, Pid, worker, _}] = supervisor:which_children(?SUP),
             is_pid(Pid) andalso Pid =/= Crashed
-        end, 5000),
+        end),
 
         [erlang:resume_process(Pid) || Pid <- [Terminated, Crashed]],
-        eventually(fun() -> not lists:any(fun is_process_alive/1, [Terminated, Crashed]) end, 5000),
+        eventually(fun() -> not lists:any(fun is_process_alive/1, [Terminated, Crashed]) end),
         ?assertEqual(1, supervisorring:call(?SUP, n, increment))
     end),
     ?assertEqual([], lines(Beam, "start_error")).
@@ -127,11 +127,11 @@ a_reason_that_the_program_cannot_read(_Config) ->
 ends_with(Reason) ->
     [A, B] = [whereis(a), whereis(b)],
     catch gen_server:call(a, {exit, Reason}),
-    eventually(fun() -> is_pid(whereis(a)) andalso whereis(a) =/= A end, 5000),
+    eventually(fun() -> is_pid(whereis(a)) andalso whereis(a) =/= A end),
     dropin_kit:stop_program(),
     catch gen_server:call(b, {exit, Reason}),
     os:cmd("kill -KILL " ++ program_pid()),
-    eventually(fun() -> is_pid(whereis(b)) andalso whereis(b) =/= B end, 5000).
+    eventually(fun() -> is_pid(whereis(b)) andalso whereis(b) =/= B end).
 
 %% OTP 29 has them: #nr:pt{x = 7}
 native_records() ->

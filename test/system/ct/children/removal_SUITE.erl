@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 
 -define(MS, 30000).
 
@@ -121,9 +121,9 @@ start_lingering(Sup, Owner) ->
 
 await_lingering(Pid) ->
     eventually(fun() -> process_info(Pid, current_function) end,
-               {current_function, {?MODULE, terminate, 2}}, ?MS).
+               {current_function, {?MODULE, terminate, 2}}).
 
-await_none(Sup) -> eventually(fun() -> supervisorring:which_children(Sup) end, [], ?MS).
+await_none(Sup) -> eventually(fun() -> supervisorring:which_children(Sup) end, []).
 
 %% The child
 

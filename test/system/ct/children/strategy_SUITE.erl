@@ -11,12 +11,12 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2]).
+-import(eventually, [eventually/1]).
 
 -define(SUP, 'Elixir.StrategySup').
 -define(REASONS, [normal, shutdown, {shutdown, done}, boom, kill]).
 -define(STRATEGIES, [one_for_one, one_for_all, rest_for_one]).
--define(WAIT_MS, 10000).
+-define(WAIT_MS, 60000).
 
 suite() -> [{timetrap, {seconds, 120}}].
 
@@ -157,18 +157,17 @@ a_successor_finishes_a_group_restart(Config) ->
         "" = os:cmd("kill -KILL " ++ Before),
         eventually(fun() ->
             ring_cluster:program_pid() =/= Before andalso ring_cluster:is_ready()
-        end, ?WAIT_MS),
+        end),
         Gate ! go,
         eventually(fun() -> [Id || {Id, Pid, _, _} <- supervisor:which_children(Sup), is_pid(Pid),
-                                   not lists:member(Pid, Pids)] =:= [c, x, b, a] end,
-                   ?WAIT_MS),
+                                   not lists:member(Pid, Pids)] =:= [c, x, b, a] end),
         ?assertEqual([{started, a}, {started, b}, {started, x}, {started, c}, {ended, x, boom},
                       {ended, c, shutdown}, {ended, b, shutdown}, {ended, a, shutdown},
                       {started, a}, {started, b}, {started, x}, {started, c}], events([])),
         %% The restart counts: one more is one too many.
         gen_server:call(whereis(a), {stop, boom}),
         receive {saw, {ending, c, Last}} -> Last ! go after ?WAIT_MS -> error(not_told_to_end) end,
-        eventually(fun() -> not is_process_alive(Sup) end, ?WAIT_MS),
+        eventually(fun() -> not is_process_alive(Sup) end),
         stop_top(Top)
     end).
 
@@ -184,7 +183,7 @@ a_slow_crash_report_keeps_no_name(Config) ->
         {Top, Sup} = start_supervisor(native, {one_for_one, 1, 60}),
         {ok, Pid} = supervisor:start_child(Sup, spec(native, {x, temporary}, none)),
         gen_server:call(Pid, {stop, boom}),
-        eventually(fun() -> supervisorring_children:by_pid(Pid) =:= undefined end, ?WAIT_MS),
+        eventually(fun() -> supervisorring_children:by_pid(Pid) =:= undefined end),
         stop_top(Top),
         Named = whereis(x),
         ok = logger:remove_primary_filter(slowly),

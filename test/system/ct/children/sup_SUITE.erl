@@ -6,7 +6,7 @@
 
 -import(dropin_kit, [ask/3]).
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
 -define(SUP, 'Elixir.MySup').
 %% The exit status of a program that may not join.
@@ -62,12 +62,12 @@ program(Name, Args, Config) ->
 %% All of these are up, and each counter answers on its owner.
 await_counters(Config, Programs) ->
     Nodes = lists:sort([Node || #{node := Node} <- Programs]),
-    [eventually(Config, fun() -> ring_view:up(Node) end, Nodes, 20000)
+    [eventually(Config, fun() -> ring_view:up(Node) end, Nodes)
      || Node <- Nodes],
-    eventually(Config, fun() -> ring_view:unsettled(?SUP, my_sup:ids(), Nodes) end, [], 20000),
+    eventually(Config, fun() -> ring_view:unsettled(?SUP, my_sup:ids(), Nodes) end, []),
     eventually(fun() -> lists:usort([Owner
                                      || {_, Owner, _} <- counts(Config, hd(Nodes))]) -- Nodes end,
-               [], 20000).
+               []).
 
 %% {Id, Owner, Count} of every counter, as one call to each owner says.
 counts(Config, Asked) ->
@@ -106,7 +106,7 @@ one_that_goes_on_failing_ends_the_programs(Config) ->
         [] =:= [Program || Program <- Programs, ring_cluster:exit_status(Program) =:= running]
     end),
     [begin
-         ?assertEqual(11, ring_cluster:await_exit(Program, 1000)),
+         ?assertEqual(11, ring_cluster:await_exit(Program)),
          ?assert(has_said(Program, "giving up"))
      end || Program <- Programs].
 
@@ -119,7 +119,7 @@ crash_until(Config, Condition) ->
     Crash = fun() ->
         in(Config, fun() -> [catch gen_server:call({c1, Node}, crash) || Node <- Nodes] end)
     end,
-    eventually(fun() -> Crash(), Condition() end, 30000).
+    eventually(fun() -> Crash(), Condition() end).
 
 %% The API
 
@@ -153,7 +153,7 @@ a_child_that_crashes_starts_again(Config) ->
              ?assertMatch({'DOWN', Ref, process, Server, _},
                           receive {'DOWN', Ref, _, _, _} = Down -> Down
                           after 30000 -> nothing end),
-             eventually(fun() -> gen_server:call(Server, get) end, 0, 5000)
+             eventually(fun() -> gen_server:call(Server, get) end, 0)
          end || HowItEnds <- [crash, {stop, because}, {stop, normal}]]
     end).
 
@@ -336,7 +336,7 @@ a_join_at_the_start_loses_no_count(Config) ->
         receive stop -> ok end
     end),
     Answered = in(Config, fun() -> [{Id, first_increment(N1, Id)} || Id <- my_sup:ids()] end),
-    C2 = receive {second, Program} -> Program after 20000 -> error(no_second_program) end,
+    C2 = receive {second, Program} -> Program after 60000 -> error(no_second_program) end,
     await_counters(Config, [C1, C2]),
     ?assertEqual(Answered, [{Id, Count} || {Id, _, Count} <- counts(Config, N1)]).
 
@@ -346,7 +346,7 @@ stop_and_forget(#{name := Name} = Program) ->
 
 %% Of the counter, wherever it runs.
 first_increment(Node, Id) ->
-    eventually(fun() -> is_pid(ask(Node, whereis, [?SUP, Id])) end, 20000),
+    eventually(fun() -> is_pid(ask(Node, whereis, [?SUP, Id])) end),
     try gen_server:call(ask(Node, whereis, [?SUP, Id]), increment)
     catch exit:_ -> first_increment(Node, Id)
     end.
@@ -356,7 +356,7 @@ a_graceful_leave_loses_nothing(Config) ->
     #{node := N1} = C1,
     Before = raise_counts(Config, N1),
     ring_cluster:signal(C3, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(C3, 20000)),
+    ?assertEqual(0, ring_cluster:await_exit(C3)),
     await_counters(Config, [C1, C2]),
     ?assertEqual([{Id, Count} || {Id, _, Count} <- Before],
                  [{Id, Count} || {Id, _, Count} <- counts(Config, N1)]).
@@ -374,7 +374,7 @@ a_node_without_the_factory_is_refused_at_join(Config) ->
     Program = ring_cluster:run_ringnode(
                 "unable", without_workers(ring_cluster:run_args("unable"))
                 ++ ["--join", atom_to_list(N1) | my_sup:arguments(Dev)]),
-    ?assertEqual(?JOIN_REFUSED, ring_cluster:await_exit(Program, 20000)),
+    ?assertEqual(?JOIN_REFUSED, ring_cluster:await_exit(Program)),
     Log = ring_cluster:log(Program),
     [?assertMatch({match, _}, re:run(Log, Name)) || Name <- ["MySup", "Elixir.Counter"]],
     await_counters(Config, programs(Config)).
@@ -395,8 +395,7 @@ logs(Argument, Why) ->
     #{node := Dev} = ring_cluster:start_beam("dev"),
     Program = ring_cluster:start_ringnode(
                 "cpp1", ["--supervisor", "'Elixir.Odd'=my_sup@" ++ atom_to_list(Dev) ++ Argument]),
-    eventually(fun() -> is_list(string:find(binary_to_list(ring_cluster:log(Program)), Why)) end,
-               10000).
+    eventually(fun() -> is_list(string:find(binary_to_list(ring_cluster:log(Program)), Why)) end).
 
 programs(Config) ->
     proplists:get_value(programs, Config).

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 -import(voters_kit, [status/2]).
 
 suite() -> [{timetrap, {seconds, 120}}].
@@ -35,9 +35,9 @@ a_beam_beside_a_legacy_member_is_no_minority(Config) ->
     #{node := Legacy} = ring_cluster:start_legacy("legacy1"),
     Beam = embedded_kit:start("dev1", [], #{partitions => quorum, join => [Legacy]}),
     CNodes = c_nodes(["dev1"], [], Config),
-    eventually(fun() -> length(status(Beam, up)) end, 5, 30000),
+    eventually(fun() -> length(status(Beam, up)) end, 5),
     kill([Pid || #{os_pid := Pid} <- CNodes]),
-    eventually(fun() -> {length(status(Beam, up)), status(Beam, minority)} end, {2, false}, 30000),
+    eventually(fun() -> {length(status(Beam, up)), status(Beam, minority)} end, {2, false}),
     timer:sleep(1000),
     ?assertNot(status(Beam, minority)).
 

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 -import(connected_kit, [add/2]).
 
 -define(IDS, lists:seq(1, 20)).
@@ -25,7 +25,7 @@ rings_unite_when_their_nodes_connect(_Config) ->
     connect(A, B),
     connect(C, B),
     dropin_kit:await_up(Members),
-    eventually(C, fun holders/0, names(Members), 15000),
+    eventually(C, fun holders/0, names(Members)),
     ?assertEqual(?IDS, counts(C)).
 
 a_new_node_starts_no_second_instance(_Config) ->
@@ -38,7 +38,7 @@ a_new_node_starts_no_second_instance(_Config) ->
         {ok, _} = timer:apply_after(100, net_kernel, connect_node, [Node]),
         count_child:supervise(Options)
     end),
-    eventually(B, fun holders/0, names([A, B]), 15000),
+    eventually(B, fun holders/0, names([A, B])),
     ?assertEqual(?IDS, counts(B)),
     ?assertEqual([], dropin_kit:lines(B, "it is alone")).
 
@@ -63,24 +63,24 @@ a_lone_node_founds_no_quorum(_Config) ->
     [?assertEqual([], in(Each, fun() -> supervisor:which_children(counters) end))
      || Each <- [A, B, C]],
     connect(B, C),
-    eventually(B, fun holders/0, names([B, C]), 15000),
+    eventually(B, fun holders/0, names([B, C])),
     in(B, fun() -> [supervisorring:call(counters, Id, {add, Id}) || Id <- ?IDS] end),
     connect(A, B),
-    eventually(A, fun holders/0, names([A, B, C]), 15000),
+    eventually(A, fun holders/0, names([A, B, C])),
     ?assertEqual(?IDS, counts(A)).
 
 a_stranger_gets_a_warning(_Config) ->
     [A, B] = [member(Name, #{join => []}) || Name <- ["a", "b"]],
     connect(A, B),
     Warning = "'b@127.0.0.1' is connected and runs the supervisor counters",
-    eventually(fun() -> length(dropin_kit:lines(A, Warning)) end, 1, 15000),
+    eventually(fun() -> length(dropin_kit:lines(A, Warning)) end, 1),
     ?assertEqual(names([A]), in(A, fun supervisorring_ring:nodes/0)).
 
 %% The warning advised to set `join: :connected', although that was set.
 a_node_that_does_not_join_gets_a_warning(_Config) ->
     A = member("a", #{}),
     connect(A, member("b", #{join => [ring_cluster:node_name("absent")]})),
-    eventually(fun() -> length(dropin_kit:lines(A, "It has not joined although")) end, 1, 15000),
+    eventually(fun() -> length(dropin_kit:lines(A, "It has not joined although")) end, 1),
     ?assertEqual([], dropin_kit:lines(A, "set join")).
 
 a_distributed_supervisor_joins_by_itself(_Config) ->
@@ -94,7 +94,7 @@ a_distributed_supervisor_joins_by_itself(_Config) ->
     [{ok, _, _} = Result || Result <- in(A, Start)],
     connect(A, B),
     [{error, {already_started, _}} = Result || Result <- in(B, Start)],
-    eventually(B, fun holders/0, names(Members), 15000).
+    eventually(B, fun holders/0, names(Members)).
 
 %% `old' has the directory that earlier releases used by default.
 nodes_share_a_project_folder(Config) ->

@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, command/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 -import(embedded_kit, [await_ready/1, call/3]).
 -import(voters_kit, [status/2, has/2]).
 
@@ -28,12 +28,12 @@ connected_nodes_are_founded_by_one_command(_Config) ->
          ?assert(has(refusal(Member), "run ringnode bootstrap --name " ++ atom_to_list(Own))),
          ?assertNotMatch({0, _}, command(Own, ["ready"]))
      end || #{node := Own} = Member <- Members],
-    eventually(fun() -> dropin_kit:lines(hd(Members), "ringnode bootstrap") =/= [] end, true, ?MS),
+    eventually(fun() -> dropin_kit:lines(hd(Members), "ringnode bootstrap") =/= [] end, true),
     ?assertMatch({1, _}, restore(Node)),
 
     ?assertMatch({0, _}, command(Node, ["bootstrap"])),
     lists:foreach(fun embedded_kit:await_ready/1, Members),
-    [eventually(fun() -> has(ring_cluster:status(Own), "health: ok") end, true, 10000)
+    [eventually(fun() -> has(ring_cluster:status(Own), "health: ok") end, true)
      || #{node := Own} <- Members],
     ?assertEqual([1, 2, 3], [call(Member, invoice, {add, 1}) || Member <- Members]),
     ?assertEqual(3, length(status(hd(Members), voters))).
@@ -67,8 +67,7 @@ missing_tables_need_the_command(_Config) ->
     Env = #{store => postgres_kit:url(postgres_kit:start("founding")), data_dir => nil},
     #{node := Node} = First = release("a", [], Env),
     embedded_kit:supervise(First),
-    eventually(fun() -> has(status(First, unavailable), "no tables.*ringnode bootstrap") end, true,
-               ?MS),
+    eventually(fun() -> has(status(First, unavailable), "no tables.*ringnode bootstrap") end, true),
     ?assertMatch({0, _}, command(Node, ["bootstrap"])),
     await_ready(First),
     ?assertEqual(1, call(First, invoice, {add, 1})),
@@ -99,7 +98,7 @@ a_killed_node_keeps_its_dynamic_children(_Config) ->
     Running = fun() ->
         lists:sort([Id || {Id, _, _, _} <- supervisorring:which_children(plain)])
     end,
-    eventually:eventually(Again, Running, Ids, ?MS).
+    eventually:eventually(Again, Running, Ids).
 
 %% Without the setting `partitions', a removal that the ring refused was answered with `ok'.
 a_minority_says_that_it_removes_nobody(_Config) ->
@@ -108,9 +107,9 @@ a_minority_says_that_it_removes_nobody(_Config) ->
     lists:foreach(fun embedded_kit:supervise/1, Members),
     dropin_kit:await_up(Members),
     {0, _} = command(Node, ["bootstrap"]),
-    [eventually(fun() -> length(status(Member, voters)) end, 3, ?MS) || Member <- Members],
+    [eventually(fun() -> length(status(Member, voters)) end, 3) || Member <- Members],
     ring_cluster:kill_together(Lost),
-    eventually(fun() -> has(ring_cluster:status(Node), "1 of 3 voters is up") end, true, ?MS),
+    eventually(fun() -> has(ring_cluster:status(Node), "1 of 3 voters is up") end, true),
 
     [First, Second] = [atom_to_list(Each) || #{node := Each} <- Lost],
     ?assertMatch({error, {minority, [Node], _}},

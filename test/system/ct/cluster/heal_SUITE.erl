@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/4]).
+-import(eventually, [eventually/3]).
 
 -define(GHOST, 'ghost@127.0.0.1').
 %% The first is the greatest that members of ours could hold once. Legacy ones hold any term.
@@ -28,7 +28,7 @@ a_member_that_never_was_is_gone_while_the_ring_runs(Config) ->
     [#{node := N1} = L1, L2] = Legacy = proplists:get_value(legacy, Config),
     [tell(L1, N1, ?GHOST, add_set, Time) || Time <- ?TIMES],
     ok = in(L1, fun() -> 'Elixir.NanoRing':del_node(?GHOST) end),
-    [eventually(L, fun() -> lists:member(?GHOST, ring_view:up(node())) end, true, 10000)
+    [eventually(L, fun() -> lists:member(?GHOST, ring_view:up(node())) end, true)
      || L <- Legacy],
     %% A program that took it, too, kept it in its file.
     File = in(L1, fun() -> term_to_binary('Elixir.NanoRing':all()) end),
@@ -39,7 +39,7 @@ a_member_that_never_was_is_gone_while_the_ring_runs(Config) ->
     %% What is said of that name counts again, whoever says it.
     [begin
          ok = in(L2, fun() -> 'Elixir.NanoRing':Change(?GHOST) end),
-         [eventually(L1, fun() -> lists:member(?GHOST, ring_view:all(Node)) end, IsThere, 10000)
+         [eventually(L1, fun() -> lists:member(?GHOST, ring_view:all(Node)) end, IsThere)
           || #{node := Node} <- Legacy ++ Ours]
      end || {Change, IsThere} <- [{add_node, true}, {del_node, false}]].
 
@@ -66,7 +66,7 @@ start_ours(Join) ->
 %% That all of these count exactly Expected as members that are up.
 await_all([Legacy | _] = Members, Expected) ->
     Nodes = lists:sort([Node || #{node := Node} <- Expected]),
-    [eventually(Legacy, fun() -> ring_view:up(Node) end, Nodes, 20000)
+    [eventually(Legacy, fun() -> ring_view:up(Node) end, Nodes)
      || #{node := Node} <- Members].
 
 %% Gossip to To: About was added or removed at that time, in both sets.

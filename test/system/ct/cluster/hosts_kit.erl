@@ -5,11 +5,9 @@
          programs/3, settled/1, with_hosts/2]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 
 -define(SUP, 'Elixir.MySup').
-%% A silent host is given up after as many rounds of gossip as there are members, at most.
--define(SEEN_MS, 60000).
 
 init_per_suite(Config) ->
     with_hosts(3, Config).
@@ -62,12 +60,12 @@ settled(Members) ->
     Nodes = lists:sort([Node || #{node := Node} <- Members]),
     eventually(fun() -> [in(Ask, fun() -> ring_view:up(Node) end)
                          || #{ask := Ask, node := Node} <- Members] end,
-               [Nodes || _ <- Members], ?SEEN_MS),
+               [Nodes || _ <- Members]),
     %% A legacy member's child manager hears of the ring later than its NanoRing: what it says is
     %% asked for each time.
     eventually(fun() -> [{Id, Runs, Owner} || {Id, Owner} <- owners(Members),
                                               Runs <- [copies(Members, Id)], Runs =/= Owner] end,
-               [], ?SEEN_MS).
+               []).
 
 owners([#{ask := Ask, node := Node, sup := Sup} | _] = Members) ->
     Ids = ids(Members),

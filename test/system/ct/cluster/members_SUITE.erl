@@ -8,7 +8,7 @@
 -import(dropin_kit, [supervisor/1, members/1, members/2, await_up/1, start_mixed/1,
                      await_one_of_each/2, pids/2, lines/2, define/2]).
 -import(ring_cluster, [in/2, program_pid/0]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
 -define(MIXED, 'Elixir.MixedSup').
 
@@ -63,7 +63,7 @@ members_share_children(_Config) ->
     %% A BEAM that dies: the others have its children.
     [_, #{node := N2} = M2, M3] = Members,
     catch in(M3, fun() -> erlang:halt(0) end),
-    eventually(M1, fun() -> ring_view:up(N2) end, Nodes -- [maps:get(node, M3)], 10000),
+    eventually(M1, fun() -> ring_view:up(N2) end, Nodes -- [maps:get(node, M3)]),
     await_one_of_each(M1, [M1, M2]).
 
 %% For a supervisor without a handler, a member asks the owner directly. An OTP supervisor crashes
@@ -80,8 +80,8 @@ a_legacy_owner_gets_a_request_that_it_knows(_Config) ->
 
     in(New, fun() ->
         OfLegacy = fun() -> [Id || Id <- ?MIXED:ids(), supervisorring:find(plain, Id) =:= Old] end,
-        eventually(fun() -> supervisorring_routing:has_gate(Old) end, false, 10000),
-        eventually(fun() -> OfLegacy() =/= [] end, 10000),
+        eventually(fun() -> supervisorring_routing:has_gate(Old) end, false),
+        eventually(fun() -> OfLegacy() =/= [] end),
         Supervisor = erpc:call(Old, erlang, whereis, [plain]),
         ?assert(is_pid(Supervisor)),
 
@@ -117,7 +117,7 @@ start_through_a_kill(Caller, Owner, Id) ->
     eventually(Owner, fun() ->
         {messages, Messages} = process_info(whereis(?MIXED), messages),
         [start || {'$gen_call', _, {start_child, _}} <- Messages]
-    end, [start], 10000),
+    end, [start]),
     kill_one(Caller, "KILL"),
     in(Owner, fun() -> sys:resume(?MIXED) end),
     receive {started, Answer} -> Answer end.
@@ -226,16 +226,16 @@ an_intensity_that_is_exceeded_ends_it(_Config) ->
     Ids = [a, b, c, d, e, f],
     Mine = eventually_value(fun() ->
         in(One, fun() -> [Id || Id <- Ids, whereis(Id) =/= undefined] end)
-    end, 5000),
+    end),
     Reason = in(One, fun() ->
         Monitor = monitor(process, hd(Globals)),
         crash_until_down(hd(Mine), Monitor)
     end),
     ?assertEqual(shutdown, Reason),
-    eventually(Two, fun() -> whereis('Elixir.BeamSup.GlobalSup') end, undefined, 10000).
+    eventually(Two, fun() -> whereis('Elixir.BeamSup.GlobalSup') end, undefined).
 
-eventually_value(Fun, TimeoutMs) ->
-    eventually(fun() -> Fun() =/= [] end, TimeoutMs),
+eventually_value(Fun) ->
+    eventually(fun() -> Fun() =/= [] end),
     timer:sleep(500),
     Fun().
 
@@ -259,9 +259,9 @@ a_node_that_stops_hands_its_children_over(_Config) ->
     in(Two, fun up_watch:start/0),
     ok = in(One, fun() -> init:stop() end),
     eventually(Two, fun() -> [catch gen_server:call(Id, get) || Id <- Held] end,
-               [7 || _ <- Held], 10000),
+               [7 || _ <- Held]),
     %% The children are over before it says that it leaves.
-    eventually(Two, fun() -> ring_view:up(N2) end, [N2], 10000).
+    eventually(Two, fun() -> ring_view:up(N2) end, [N2]).
 
 %% A BEAM that stopped as a whole handed its children over for 10 s at most, whatever
 %% leave_timeout_ms said. Here migrate/3 takes longer.
@@ -278,11 +278,11 @@ a_node_that_stops_takes_the_time_it_is_given(_Config) ->
     eventually(One, fun() -> [supervisorring:call(slow_sup, Id, increment) || Id <- Ids],
                              [Id || Id <- Ids, is_pid(whereis(Id))] =:=
                                  [Id || Id <- Ids, supervisorring:find(slow_sup, Id) =:= node()]
-                    end, true, 10000),
+                    end, true),
     Counts = fun() -> [Count || {_, #{count := Count}} <- move_child:tallies(slow_sup, Ids)] end,
     Before = in(Two, Counts),
     ok = in(One, fun() -> move_child:fault({hang, 13000}), init:stop() end),
-    eventually(Two, fun() -> [Id || Id <- Ids, not is_pid(whereis(Id))] end, [], 30000),
+    eventually(Two, fun() -> [Id || Id <- Ids, not is_pid(whereis(Id))] end, []),
     ?assertEqual(Before, in(Two, Counts)).
 
 %% Every BEAM refused `ringnode leave`: the command sends a list of options.
@@ -294,7 +294,7 @@ the_command_leave_takes_a_beam_out(_Config) ->
     in(One, fun() -> [gen_server:cast(Id, {set, 7}) || Id <- Held] end),
     {0, Text} = ring_cluster:command(N1, ["leave", "--leave-timeout", "20s"]),
     ?assertEqual(<<"leave1@127.0.0.1 has left; the BEAM itself runs on\n">>, Text),
-    eventually(Two, fun() -> ring_view:up(N2) end, [N2], 10000),
+    eventually(Two, fun() -> ring_view:up(N2) end, [N2]),
     ?assertEqual([7 || _ <- Held], in(Two, fun() -> [gen_server:call(Id, get) || Id <- Held] end)),
     ?assertExit({{no_program, left}, _}, in(One, fun supervisorring:status/0)),
     ?assertEqual([], in(One, fun() -> supervisor:which_children(?MIXED) end)),
@@ -319,7 +319,7 @@ the_command_leave_takes_a_beam_out(_Config) ->
                  in(Two, fun() -> supervisorring:call(?MIXED, x1, get, <<"5000">>) end)),
     {0, _} = ring_cluster:command(N2, ["leave", "--forget"]),
     File = filename:join(ring_cluster:data_dir("leave2"), "ring"),
-    eventually(fun() -> not filelib:is_regular(File) end, 5000).
+    eventually(fun() -> not filelib:is_regular(File) end).
 
 a_beam_on_which_the_application_has_not_started_says_so(_Config) ->
     #{node := Node} = ring_cluster:start_beam("early1"),
@@ -353,13 +353,13 @@ the_program_dies_in_the_middle_of_a_leave(_Config) ->
         Program = program_pid(),
         os:cmd("kill -STOP " ++ Other),
         spawn(fun() -> Caller ! {left, supervisorring:leave()} end),
-        eventually(fun() -> maps:get(up, supervisorring_ring:view()) =:= [N2] end, 5000),
+        eventually(fun() -> maps:get(up, supervisorring_ring:view()) =:= [N2] end),
         os:cmd("kill -KILL " ++ Program ++ "; kill -CONT " ++ Other),
         receive {left, Result} -> Result end
     end),
     ?assertEqual([], lines(One, "state dropped")),
     ?assertEqual([], pids(Two, [One])),
-    eventually(Two, fun() -> ring_view:up(N2) end, [N2], 5000),
+    eventually(Two, fun() -> ring_view:up(N2) end, [N2]),
     await_one_of_each(Two, [Two]).
 
 peers_take_over_when_the_lease_ends(_Config) ->
@@ -372,12 +372,12 @@ peers_take_over_when_the_lease_ends(_Config) ->
         [Id || Id <- ?MIXED:ids(), is_pid(whereis(Id))]
     end),
     ?assertNotEqual([], Held),
-    eventually(One, fun() -> [Id || Id <- Held, is_pid(whereis(Id))] end, [], 5000),
-    eventually(Two, fun() -> ring_view:up(N2) end, [N2], 15000),
-    eventually(Two, fun() -> [Id || Id <- Held, not is_pid(whereis(Id))] end, [], 15000),
+    eventually(One, fun() -> [Id || Id <- Held, is_pid(whereis(Id))] end, []),
+    eventually(Two, fun() -> ring_view:up(N2) end, [N2]),
+    eventually(Two, fun() -> [Id || Id <- Held, not is_pid(whereis(Id))] end, []),
     ?assertMatch([_], lines(One, "the lease has ended")),
     %% The program is back: its children come home.
     Program = ring_cluster:executable(),
     in(One, fun() -> application:set_env(supervisorring, program, Program) end),
-    eventually(One, fun() -> [Id || Id <- Held, not is_pid(whereis(Id))] end, [], 20000),
+    eventually(One, fun() -> [Id || Id <- Held, not is_pid(whereis(Id))] end, []),
     await_one_of_each(One, Members).

@@ -5,7 +5,7 @@
 
 -compile([export_all, nowarn_export_all]).
 
--import(eventually, [eventually/2, eventually/3]).
+-import(eventually, [eventually/1, eventually/2]).
 
 -define(SERVER, {127, 0, 0, 99}).
 -define(NAME, "dns:ring.test").
@@ -28,26 +28,26 @@ a_name_makes_a_ring(Config) ->
     Server = spawn_link(fun() -> name_server(Hosts) end),
     [One, Two] = [program(Config, I) || I <- [1, 2]],
     %% Silence, and an answer without them: neither may start a ring.
-    [eventually(fun() -> failures(Each) > 0 end, 10000) || Each <- [One, Two]],
+    [eventually(fun() -> failures(Each) > 0 end) || Each <- [One, Two]],
     %% The resolver would wait for a second, and then fail with a reason of its own.
     Ready = run(Config, 1, [ring_cluster:executable(), "ready", "--name", "ring@ring.test",
                             "--cookie-file", ring_cluster:cookie_file(), "--timeout", "50ms"]),
-    ?assertEqual(9, ring_cluster:await_exit(Ready, 20000)),
+    ?assertEqual(9, ring_cluster:await_exit(Ready)),
     ?assertMatch({match, _}, re:run(ring_cluster:log(Ready), "DNS did not answer for ring.test")),
     Server ! {answers, []},
     ?assertMatch({13, _}, ask(Config, 1, "ready")),
     Server ! {answers, [1, 2]},
-    [eventually(fun() -> members(Config, I) end, ["2", "2"], 15000) || I <- [1, 2]],
+    [eventually(fun() -> members(Config, I) end, ["2", "2"]) || I <- [1, 2]],
     %% A BEAM is found in the same way.
     Server ! {answers, [1, 2, 3]},
     #{host := Host} = netns:site(proplists:get_value(net, Config), 3),
     _ = ring_cluster:start_dropin({"ring", #{host => Host, enter => enter(Config, 3)}},
                                   #{join => [?NAME]}),
-    [eventually(fun() -> members(Config, I) end, ["3", "3"], 15000) || I <- [1, 2, 3]],
+    [eventually(fun() -> members(Config, I) end, ["3", "3"]) || I <- [1, 2, 3]],
     %% A server that falls silent is one line in the log, and nothing else.
     Before = failures(One),
     Server ! silent,
-    eventually(fun() -> failures(One) > Before end, 10000),
+    eventually(fun() -> failures(One) > Before end),
     timer:sleep(5000),  % it is asked again
     ?assertEqual(Before + 1, failures(One)),
     ?assertEqual(["3", "3"], members(Config, 1)).
@@ -71,7 +71,7 @@ enter(Config, I) ->
 ask(Config, I, Command) ->
     Program = run(Config, I, [ring_cluster:executable(), Command, "--name", name(Config, I),
                               "--cookie-file", ring_cluster:cookie_file()]),
-    {ring_cluster:await_exit(Program, 20000), ring_cluster:log(Program)}.
+    {ring_cluster:await_exit(Program), ring_cluster:log(Program)}.
 
 %% How many are up, and how many there are.
 members(Config, I) ->

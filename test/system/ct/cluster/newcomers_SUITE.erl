@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(SUP, ported).
 -define(QUORUM, #{partitions => quorum, cluster_size => 1}).
@@ -39,7 +39,7 @@ a_c_node_takes_only_the_children_with_a_class(_Config) ->
     All = Ported ++ Static ++ Dynamic,
     await_values(A, All),
     await_nodes(A, Static ++ Dynamic, ["a"]),
-    eventually(fun() -> problems(A) end, [], 10000),
+    eventually(fun() -> problems(A) end, []),
 
     %% The holder passes them on, although their owner stays the same.
     B = beam("b", [A], {call, specs(Ported, partial) ++ specs(Static, unported)}, #{}),
@@ -59,16 +59,16 @@ a_crashing_child_goes_back_to_a_beam(_Config) ->
     set(A, Ids),
 
     [Victim | _] = [Id || Id <- Ids, owners(A, [Id]) =:= [Cpp]],
-    eventually(A, fun() -> supervisorring:call(?SUP, Victim, increment) end, 1, 15000),
+    eventually(A, fun() -> supervisorring:call(?SUP, Victim, increment) end, 1),
     await_nodes(A, [Victim], ["a"]),
     await_nodes(A, Ids -- [Victim], ["a", "x"]),
     await_values(A, Ids -- [Victim]),
-    eventually(fun() -> problems(A) end, [children_sent_back], 10000),
+    eventually(fun() -> problems(A) end, [children_sent_back]),
 
     stop(CNode),
     c_node("x", A),
     await_nodes(A, [Victim], ["x"]),
-    eventually(fun() -> problems(A) end, [], 10000).
+    eventually(fun() -> problems(A) end, []).
 
 %% Transfers
 
@@ -81,9 +81,8 @@ refuse(How) ->
     set(A, Ids),
     c_node("x", A),
 
-    eventually(fun() -> voters_kit:has(dropin_kit:lines(A), "move to .x@.*bad_request") end, true,
-               5000),
-    eventually(fun() -> problems(A) end, [children_failing], 5000),
+    eventually(fun() -> voters_kit:has(dropin_kit:lines(A), "move to .x@.*bad_request") end, true),
+    eventually(fun() -> problems(A) end, [children_failing]),
     await_nodes(A, Ids, ["a"]),
     await_values(A, Ids).
 
@@ -95,7 +94,7 @@ a_move_between_c_nodes_reports_the_state_that_it_drops(_Config) ->
 
     c_node("y", A),
     Pattern = "state dropped: .*migrate does not run between C nodes",
-    eventually(fun() -> voters_kit:has(ring_cluster:log(First), Pattern) end, true, 10000).
+    eventually(fun() -> voters_kit:has(ring_cluster:log(First), Pattern) end, true).
 
 a_slow_start_answers_no_caller_by_name(_Config) ->
     Ids = ids(slow),
@@ -171,7 +170,7 @@ the_longer_history_survives_with_a_childs_migrate(_Config) ->
 
     true = in(Alone("b"), fun() -> net_kernel:connect_node(node_name("a")) end),
     await_nodes(A, Ids, ["a", "b"]),
-    eventually(A, fun() -> length(supervisorring:which_children(?SUP)) end, length(Ids), 10000),
+    eventually(A, fun() -> length(supervisorring:which_children(?SUP)) end, length(Ids)),
     await_values(A, Ids).
 
 %% The other states make the merge take several pages.
@@ -185,7 +184,7 @@ a_merge_resets_no_busy_server(_Config) ->
     true = in(New, fun() -> net_kernel:connect_node(Older) end),
     server_kit:await_owners(New, pool, ["a", "x"]),
     Cluster = voters_kit:status(Old, cluster),
-    eventually(fun() -> voters_kit:status(New, cluster) end, Cluster, 30000),
+    eventually(fun() -> voters_kit:status(New, cluster) end, Cluster),
 
     ?assertEqual([11, 11], [lists:min(replies(Member, Callers)) || {Member, Callers} <- Busy]),
     ?assertEqual(false, voters_kit:status(Old, displaced)).
@@ -215,14 +214,14 @@ a_merge_keeps_rows_that_differ(_Config) ->
         server_kit:await_owners(Beam, pool, [Name]),
         Put = {run, [{row, {put, scores, 1, Name}}]},
         in(Beam, fun() -> supervisorring:cast(pool, Id, Put) end),
-        eventually(Beam, Get, [Name], 10000),
+        eventually(Beam, Get, [Name]),
         Beam
     end,
     #{node := Older} = Old = Alone("x"),
 
     true = in(Alone("a"), fun() -> net_kernel:connect_node(Older) end),
     server_kit:await_owners(Old, pool, ["a", "x"]),
-    eventually(fun() -> voters_kit:status(Old, displaced) end, true, 10000),
+    eventually(fun() -> voters_kit:status(Old, displaced) end, true),
     ?assertEqual(["x"], in(Old, Get)).
 
 %% The policy
@@ -250,9 +249,9 @@ a_ring_changes_its_policy_by_restarts(_Config) ->
         voters_kit:stop(Old),
         New = beam(Name, Others, Definition, #{partitions => Policy}),
         Ring = Others ++ [New],
-        [eventually(fun() -> voters_kit:status(Each, partitions) end, Expected, 10000)
+        [eventually(fun() -> voters_kit:status(Each, partitions) end, Expected)
          || Each <- Ring],
-        eventually(fun() -> problems(New) end, [other_policy || Policy =/= Expected], 10000),
+        eventually(fun() -> problems(New) end, [other_policy || Policy =/= Expected]),
         await_nodes(New, Ids, Names),
         await_values(New, Ids),
         Ring
@@ -296,18 +295,18 @@ c_node(Name, #{node := Node}, Flags) ->
 
 stop(CNode) ->
     ring_cluster:signal(CNode, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(CNode, 20000)).
+    ?assertEqual(0, ring_cluster:await_exit(CNode)).
 
 set(Beam, Ids) ->
     in(Beam, fun() -> [1000 = supervisorring:call(?SUP, Id, {set, 1000}) || Id <- Ids] end).
 
 await_values(Beam, Ids) ->
     Get = fun(Id) -> gen_server:call({Id, supervisorring:find(?SUP, Id)}, get) end,
-    eventually(Beam, fun() -> lists:usort(lists:map(Get, Ids)) end, [1000], 10000).
+    eventually(Beam, fun() -> lists:usort(lists:map(Get, Ids)) end, [1000]).
 
 await_nodes(Beam, Ids, Names) ->
     Nodes = fun() -> lists:usort([node(supervisorring:whereis(?SUP, Id)) || Id <- Ids]) end,
-    eventually(Beam, Nodes, lists:map(fun ring_cluster:node_name/1, Names), 15000).
+    eventually(Beam, Nodes, lists:map(fun ring_cluster:node_name/1, Names)).
 
 owners(Beam, Ids) ->
     in(Beam, fun() -> [maps:get(owner, supervisorring:explain(?SUP, Id)) || Id <- Ids] end).

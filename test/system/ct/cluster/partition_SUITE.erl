@@ -10,12 +10,10 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 -import(hosts_kit, [copies/2, ids/1, owners/1, program/6, programs/3, settled/1]).
 
 -define(SUP, 'Elixir.MySup').
-%% A silent host is given up after as many rounds of gossip as there are members, at most.
--define(SEEN_MS, 60000).
 
 suite() -> [{timetrap, {seconds, 180}}].
 
@@ -54,7 +52,7 @@ two_that_both_hear_the_third(Config) ->
     settled(Members),
     netns:cut(Net, 1, 2),
     timer:sleep(10000),
-    eventually(fun() -> homeless(Members) end, [], ?SEEN_MS),
+    eventually(fun() -> homeless(Members) end, []),
     netns:heal(Net, 1, 2),
     settled(Members).
 
@@ -113,7 +111,7 @@ a_child_that_both_sides_added(Config) ->
         On(hd(Members), fun() ->
             lists:sort([Id || {Id, _, _, _} <- supervisorring:which_children(both_add)])
         end)
-    end, Ids, ?SEEN_MS),
+    end, Ids),
     [On(Member, fun() ->
          ?assertEqual([{Id, 11, true} || Id <- Ids],
                       [{Id, supervisorring:call(both_add, Id, get),
@@ -137,7 +135,7 @@ a_child_that_ran_twice_goes_on_saving(Config) ->
     Save = fun(Member) ->
         eventually(fun() -> On(Member, fun() ->
             lists:usort([supervisorring:call(twice, Id, {save, 7}) || Id <- Ids])
-        end) end, [ok], ?SEEN_MS)
+        end) end, [ok])
     end,
     Save(hd(Members)),
     netns:cut(Net, 1, 2),
@@ -169,7 +167,7 @@ a_dropped_state_does_not_come_back(Config) ->
     netns:heal(Net, 1, 2),
     settled(Members),
     eventually(fun() -> lists:usort([Call(Member, epoch) || Member <- Members]) =:=
-                            [Call(hd(Members), epoch)] end, true, ?SEEN_MS),
+                            [Call(hd(Members), epoch)] end, true),
     Survived = Call(hd(Members), get),
     ?assertEqual([1, 2], lists:usort(Survived)),
     Split(),
@@ -197,7 +195,7 @@ minority_stops(Config, [#{ask := Ask, node := Node, sup := Sup} = First | Others
     settled(Members),
     [netns:cut(Net, 1, J) || J <- [2, 3]],
     timed("cut, until the others run all children", fun() -> settled(Others) end),
-    eventually(fun() -> [Id || Id <- ids(Members), copies([First], Id) =/= []] end, [], ?SEEN_MS),
+    eventually(fun() -> [Id || Id <- ids(Members), copies([First], Id) =/= []] end, []),
     Spec = {new, {gen_server, start_link, [counter, [], []]}, permanent, 1000, worker, []},
     ?assertMatch({error, {minority, [Node], [_, _, _]}},
                  in(Ask, fun() -> supervisor:start_child({Sup, Node}, Spec) end)),
@@ -250,7 +248,7 @@ beams_that_otp_cuts_apart(Config) ->
     Members = beams(Config, [1, 2, 3], ["-kernel", "net_ticktime", "4"]),
     settled(Members),
     netns:cut(Net, 1, 2),
-    eventually(fun() -> homeless(Members) end, [], ?SEEN_MS),
+    eventually(fun() -> homeless(Members) end, []),
     timer:sleep(7000),
     netns:heal(Net, 1, 2),
     settled(Members).

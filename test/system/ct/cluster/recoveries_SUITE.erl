@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, command/2, kill_together/1]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 -import(embedded_kit, [await_ready/1, call/3]).
 -import(voters_kit, [begin_start/3, status/2]).
 
@@ -25,7 +25,7 @@ clients_follow_a_recovery(_Config) ->
     kill_together(Lost),
     force(A, Lost),
     6 = call(A, 1, {add, 1}),
-    eventually(fun() -> read(Client) end, [6, 6], 30000).
+    eventually(fun() -> read(Client) end, [6, 6]).
 
 %% The survivor's removals stopped the other members, whose callers then got its old states.
 clients_stay_with_the_cluster_that_has_lived_on(_Config) ->
@@ -45,7 +45,7 @@ clients_stay_with_the_cluster_that_has_lived_on(_Config) ->
 
     Returned = begin_start("a", [B, C], ?ENV),
     await_ready(Returned),
-    eventually(fun() -> status(B, other_cluster) end, [Survivor], 20000),
+    eventually(fun() -> status(B, other_cluster) end, [Survivor]),
     %% A member that has heard of its removal would leave within this time.
     timer:sleep(7000),
     ?assertEqual([5, 6, 6], [call(Member, 1, get) || Member <- [Returned, B, C]]),
@@ -55,7 +55,7 @@ clients_stay_with_the_cluster_that_has_lived_on(_Config) ->
     ?assertMatch([{exit, _}, {exit, _}], read(Client)).
 
 force(#{node := Node} = Survivor, Lost) ->
-    eventually(fun() -> status(Survivor, minority) end, true, 20000),
+    eventually(fun() -> status(Survivor, minority) end, true),
     [{0, _} = command(Node, ["remove", "--force", "--timeout", "1s", atom_to_list(Each)])
      || #{node := Each} <- Lost],
     await_ready(Survivor).

@@ -5,14 +5,12 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, in/3]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
 %% The exit status of a program that was taken out of the ring.
 -define(REMOVED, 7).
 %% And of one that may not join.
 -define(JOIN_REFUSED, 6).
-%% A member is noticed as down after a few gossip rounds; a delete ends it 5 s after it heard.
--define(SETTLE_MS, 20000).
 
 all() ->
     [{group, mixed}, {group, ring_file}, {group, odd}].
@@ -86,7 +84,7 @@ all_agree_on_members_and_owners(Config) ->
         [?assertEqual(Owners, in(L, fun() -> ring_view:legacy_owners(my_sup:name(), Ids) end))
          || L <- Legacy],
         true
-    end, ?SETTLE_MS).
+    end).
 
 a_killed_program_is_down_and_comes_back(Config) ->
     [C1, C2, #{name := Name} = C3] = proplists:get_value(programs, Config),
@@ -110,7 +108,7 @@ a_legacy_member_deletes_a_program(Config) ->
     [#{node := Gone, name := Name} = C1 | Rest] = proplists:get_value(programs, Config),
     [L1 | _] = Legacy = proplists:get_value(legacy, Config),
     ok = in(L1, fun() -> 'Elixir.NanoRing':del_node(Gone) end),
-    ?assertEqual(?REMOVED, ring_cluster:await_exit(C1, 30000)),
+    ?assertEqual(?REMOVED, ring_cluster:await_exit(C1)),
     ?assertNot(filelib:is_regular(filename:join(ring_cluster:data_dir(Name), "ring"))),
     await_members(Config, Rest ++ Legacy, Rest ++ Legacy).
 
@@ -119,13 +117,13 @@ a_program_deletes_a_legacy_member(Config) ->
     [L1, #{node := Gone}] = proplists:get_value(legacy, Config),
     ok = in(Config, fun() -> gen_server:cast({'Elixir.NanoRing', N1}, {del_node, Gone}) end),
     await_members(Config, [L1 | Programs], [L1 | Programs]),
-    eventually(Config, fun() -> net_adm:ping(Gone) end, pang, ?SETTLE_MS).
+    eventually(Config, fun() -> net_adm:ping(Gone) end, pang).
 
 a_program_deletes_a_program(Config) ->
     [#{node := N1} = C1, #{node := Gone} = C2, C3] = proplists:get_value(programs, Config),
     Legacy = proplists:get_value(legacy, Config),
     ok = in(Config, fun() -> gen_server:cast({'Elixir.NanoRing', N1}, {del_node, Gone}) end),
-    ?assertEqual(?REMOVED, ring_cluster:await_exit(C2, 30000)),
+    ?assertEqual(?REMOVED, ring_cluster:await_exit(C2)),
     await_members(Config, [C1, C3 | Legacy], [C1, C3 | Legacy]).
 
 %% `ringnode leave --forget`: every member drops it from its members, its files are gone, and it
@@ -136,7 +134,7 @@ a_program_that_forgets_is_in_no_ring_and_can_come_back(Config) ->
     Rest = [C1, C2 | Legacy],
     ?assert(filelib:is_regular(filename:join(ring_cluster:data_dir(Name), "ring"))),
     {0, _} = ring_cluster:command(Gone, ["leave", "--forget"]),
-    ?assertEqual(0, ring_cluster:await_exit(C3, 20000)),
+    ?assertEqual(0, ring_cluster:await_exit(C3)),
     await_members(Config, Rest, Rest),
     ?assertEqual({ok, ["lock"]}, file:list_dir(ring_cluster:data_dir(Name))),
     %% Nothing of the old ring is left with it, nor is it known there.
@@ -165,7 +163,7 @@ broken_ring_file(Config, Name, Bytes) ->
     ok = filelib:ensure_dir(filename:join(Dir, "ring")),
     ok = file:write_file(filename:join(Dir, "ring"), Bytes),
     #{node := Node} = Program = ring_cluster:start_ringnode(Name),
-    eventually(Config, fun() -> ring_view:up(Node) end, [Node], 10000),
+    eventually(Config, fun() -> ring_view:up(Node) end, [Node]),
     Kept = [File || File <- filelib:wildcard(filename:join(Dir, "*")),
                     filename:basename(File) =/= "ring", file:read_file(File) =:= {ok, Bytes}],
     ?assertMatch([_], Kept),
@@ -200,7 +198,7 @@ a_clock_that_went_back_hinders_nobody(Config) ->
     await_members(Config, Both, Both),
     %% Leaves and comes back.
     ring_cluster:signal(C2, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(C2, 10000)),
+    ?assertEqual(0, ring_cluster:await_exit(C2)),
     await_up(Config, [C1], [C1]),
     C3 = ring_cluster:start_ringnode("late"),
     await_members(Config, [C1, C3], [C1, C3]),
@@ -212,7 +210,7 @@ a_clock_that_went_back_hinders_nobody(Config) ->
     %% Is deleted, stays away, and joins again.
     ok = in(Config, fun() -> gen_server:cast({'Elixir.NanoRing', maps:get(node, C1)},
                                              {del_node, maps:get(node, C4)}) end),
-    ?assertEqual(?REMOVED, ring_cluster:await_exit(C4, 30000)),
+    ?assertEqual(?REMOVED, ring_cluster:await_exit(C4)),
     await_members(Config, [C1], [C1]),
     Join = ["--join", atom_to_list(maps:get(node, C1))],
     C5 = ring_cluster:start_ringnode("late", Join),
@@ -240,7 +238,7 @@ a_thousand_names_come_and_go(Config) ->
                     in(Observer, fun() -> [ok = come_and_go(Node, Name)
                                            || Name <- lists:sublist(Names, Count)], ok end, 300000),
                     eventually(Config, fun() -> {ring_view:all(Node), ring_view:up(Node)} end,
-                               {[Node], [Node]}, 30000)
+                               {[Node], [Node]})
                 end),
                 Sizes = in(Config, fun() -> [set_size(Node, Get) || Get <- [get_all, get_up]] end),
                 [File] = [filelib:file_size(filename:join(ring_cluster:data_dir("busy"), "ring"))],
@@ -293,8 +291,8 @@ a_thousand_names_added_at_once_hinder_nobody(Config) ->
     end) end,
     eventually(Config,
                fun() -> ring_view:unsettled(my_sup:name(), my_sup:ids(), names(Programs)) end,
-               [], 10000),
-    eventually(fun() -> length(Places()) =:= length(my_sup:ids()) end, 10000),
+               []),
+    eventually(fun() -> length(Places()) =:= length(my_sup:ids()) end),
     Before = Places(),
     Names = [list_to_atom("nobody_" ++ integer_to_list(N) ++ "@127.0.0.1")
              || N <- lists:seq(1, 1100)],
@@ -340,7 +338,7 @@ two_hash_formats_in_one_ring_are_shown(Config) ->
     ok = in(Config, fun() -> gen_server:cast({'Elixir.NanoRing', N25}, {add_node, N26}) end),
     await_members(Config, [C25, C26], [C25, C26]),
     [eventually(fun() -> is_list(string:find(ring_cluster:status(Node),
-                                             "MIXED: " ++ atom_to_list(Other))) end, 5000)
+                                             "MIXED: " ++ atom_to_list(Other))) end)
      || {Node, Other} <- [{N25, N26}, {N26, N25}]],
     [?assertMatch([_],
                   binary:matches(ring_cluster:log(C), <<"they disagree on where children belong">>))
@@ -348,12 +346,12 @@ two_hash_formats_in_one_ring_are_shown(Config) ->
     %% Whoever would join such a ring is refused, with the reason once.
     C = ring_cluster:run_ringnode("third_format", ring_cluster:run_args("third_format")
                                   ++ ["--join", atom_to_list(N25)]),
-    ?assertEqual(?JOIN_REFUSED, ring_cluster:await_exit(C, 15000)),
+    ?assertEqual(?JOIN_REFUSED, ring_cluster:await_exit(C)),
     ?assertMatch([_],
                  binary:matches(ring_cluster:log(C), <<"they disagree on where children belong">>)),
     ?assertMatch([_], binary:matches(ring_cluster:log(C), <<"not joining">>)),
     ring_cluster:kill(C26),
-    eventually(fun() -> string:find(ring_cluster:status(N25), "MIXED") end, nomatch, 10000).
+    eventually(fun() -> string:find(ring_cluster:status(N25), "MIXED") end, nomatch).
 
 %% All nodes were down for an upgrade of OTP, and a C node came first: its ring file still named the
 %% old format, and every BEAM was refused for good.
@@ -364,11 +362,11 @@ a_lone_program_places_as_the_first_beam(_Config) ->
             end,
     #{node := Node} = Before = ring_cluster:start_ringnode("upgraded", ["--otp", Other]),
     {0, _} = ring_cluster:command(Node, ["leave"]),
-    0 = ring_cluster:await_exit(Before, 10000),
+    0 = ring_cluster:await_exit(Before),
     Lone = ring_cluster:start_ringnode("upgraded"),
     ?assertMatch({match, _}, re:run(ring_cluster:status(Node), "as on OTP " ++ Other)),
     Beam = ring_cluster:start_dropin("upgrader", #{join => [Node]}),
-    [eventually(Beam, fun() -> ring_view:up(Of) end, names([Lone, Beam]), 10000)
+    [eventually(Beam, fun() -> ring_view:up(Of) end, names([Lone, Beam]))
      || Of <- names([Lone, Beam])],
     ?assertEqual(nomatch, re:run(ring_cluster:status(Node), "as on OTP " ++ Other ++ "|MIXED")).
 
@@ -385,7 +383,7 @@ await_up(Config, Asked, Expected) ->
     [await(Config, fun ring_view:up/1, Member, Expected) || Member <- Asked].
 
 await(Config, View, #{node := Node}, Expected) ->
-    eventually(Config, fun() -> View(Node) end, names(Expected), ?SETTLE_MS).
+    eventually(Config, fun() -> View(Node) end, names(Expected)).
 
 %% Ids of the kinds that users have.
 ids(Count) ->

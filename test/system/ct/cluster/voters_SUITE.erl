@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1, command/2, data_dir/1]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 -import(embedded_kit, [ring/2, start/3, await_ready/1, call/3]).
 -import(voters_kit, [await_log/2, begin_start/3, has/2, status/2, stop/1]).
 
@@ -43,13 +43,13 @@ a_moved_directory_votes_and_its_copy_does_not(_Config) ->
     "" = os:cmd(lists:concat(["cp -a '", data_dir("x"), "' '", data_dir("y"), "'"])),
     X = begin_start("x", [], ?README),
     Y = begin_start("y", [X], ?README),
-    eventually(fun() -> length(status(Y, up)) end, 2, 20000),
+    eventually(fun() -> length(status(Y, up)) end, 2),
     await_cause(Y, "1 of 3 voters is up"),
     Z = begin_start("z", [X, Y], ?README),
     server_kit:await_owners(Z, pool, ["x", "y", "z"]),
     ?assertEqual(6, call(Y, 1, {add, 1})),
     Names = [Node || #{node := Node} <- [X, Y, Z]],
-    eventually(fun() -> {status(X, voters), status(X, members)} end, {Names, Names}, 20000),
+    eventually(fun() -> {status(X, voters), status(X, members)} end, {Names, Names}),
     ?assertMatch({0, _}, command(hd(Names), ["remove", atom_to_list(node_name("c"))])).
 
 the_older_cluster_keeps_its_states(_Config) ->
@@ -58,7 +58,7 @@ the_older_cluster_keeps_its_states(_Config) ->
     [New | _] = Younger = ring(["a", "b", "c"], ?README),
     [Id = call(New, Id, {add, Id}) || Id <- [1, 2, 3]],
     true = in(New, fun() -> net_kernel:connect_node(Node) end),
-    [eventually(fun() -> status(Each, cluster) end, status(Old, cluster), 30000)
+    [eventually(fun() -> status(Each, cluster) end, status(Old, cluster))
      || Each <- Younger],
     server_kit:await_owners(New, pool, ["a", "b", "c", "x", "y"]),
     Values = fun() -> [call(New, Id, get) || Id <- [1, 2, 3]] end,
@@ -68,7 +68,7 @@ the_older_cluster_keeps_its_states(_Config) ->
     {0, List} = command(Node, ["displaced"]),
     ?assert(has(List, "pool 1: .*count => 1.*\npool 2: .*\ndisplaced states found: 2")),
     ?assertMatch({0, _}, command(Node, ["displaced", "--swap", "pool", "2"])),
-    eventually(Values, [1000, 2, 3], 10000),
+    eventually(Values, [1000, 2, 3]),
     ?assertMatch({1, _}, command(Node, ["displaced", "--drop", "pool", "3"])),
     {0, Dropped} = command(Node, ["displaced", "--drop"]),
     ?assert(has(Dropped, "pool 2: .*count => 1000")),
@@ -81,7 +81,7 @@ epochs_exceed_those_of_the_younger_cluster(_Config) ->
         server_kit:supervise(Member, [{name, pool}]),
         await_ready(Member),
         Reserve = fun() -> supervisorring:store({reserve, Above}) end,
-        eventually(fun() -> in(Member, Reserve) end, ok, 10000),
+        eventually(fun() -> in(Member, Reserve) end, ok),
         [{ok, _} = in(Member, fun() -> supervisorring:start_child(pool, saving_child:spec(Id)) end)
          || Id <- Ids],
         Member
@@ -94,7 +94,7 @@ epochs_exceed_those_of_the_younger_cluster(_Config) ->
 
     true = in(New, fun() -> net_kernel:connect_node(Node) end),
     server_kit:await_owners(New, pool, ["a", "x"]),
-    eventually(fun() -> [Epoch || Epoch <- Epochs(Old), Epoch =< Highest] end, [], 20000).
+    eventually(fun() -> [Epoch || Epoch <- Epochs(Old), Epoch =< Highest] end, []).
 
 %% A staging node with production's cookie brought its own states in, and paused the timers.
 a_restored_cluster_stays_apart(Config) ->
@@ -174,5 +174,5 @@ await_cause(#{node := Node}, Pattern) ->
     eventually(fun() ->
         {Status, Text} = command(Node, ["ready"]),
         Status =/= 0 andalso has(Text, Pattern) orelse Text
-    end, true, 20000),
+    end, true),
     ?assert(has(ring_cluster:status(Node), "NO CALL IS SERVED: .*" ++ Pattern)).

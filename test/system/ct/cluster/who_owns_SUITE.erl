@@ -7,13 +7,12 @@
 
 -import(dropin_kit, [members/1]).
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(NATIVE, owned_native).
 -define(BEAMS, owned_beam).
 -define(LISTED, owned_listed).
 -define(MIXED, 'Elixir.MixedSup').
--define(SETTLE_MS, 30000).
 
 suite() -> [{timetrap, {seconds, 180}}].
 
@@ -41,7 +40,7 @@ children_stay_with_their_members(_Config) ->
         eventually(M1, fun() ->
             {misplaced(?NATIVE, ids("n"), Native, Nodes), misplaced(?BEAMS, ids("b"), Beam, Nodes),
              misplaced(?LISTED, ids("l"), Listed, Nodes)}
-        end, {[], [], []}, ?SETTLE_MS)
+        end, {[], [], []})
     end,
     Settled([C1, C2], [B1, B2], [B2, C1]),
     %% Every member says the same, as do the processes that answer legacy members; one that has
@@ -56,7 +55,7 @@ children_stay_with_their_members(_Config) ->
                                                         fun() -> ring_view:owner(Node, Sup, Id) end)
                                                      || Node <- Nodes])],
                             length(Said) =/= 1]
-    end, [], ?SETTLE_MS),
+    end, []),
     %% Why, and what would move.
     [N1 | _] = ids("n"),
     #{members := native, excluded := Excluded, members_note := <<>>} =
@@ -81,7 +80,7 @@ children_stay_with_their_members(_Config) ->
     ?assertMatch(#{active := 12}, in(M2, fun() -> supervisorring:count_children(?NATIVE) end)),
     %% The program of a BEAM is killed: its successor and the BEAM agree again.
     in(M1, fun() -> os:cmd("kill -KILL " ++ ring_cluster:program_pid()) end),
-    eventually(M1, fun ring_cluster:is_ready/0, true, 10000),
+    eventually(M1, fun ring_cluster:is_ready/0, true),
     Settled([C1, C2], [B1, B2], [B2, C1]),
     %% A C node leaves: its children take their state to the other, nobody else's move.
     BeamPids = pids(M1, ?BEAMS, All),
@@ -96,14 +95,13 @@ children_stay_with_their_members(_Config) ->
     ring_cluster:legacy_modules(M3),
     [?assertEqual(ok, in(M3, fun() -> owned_sup:start(Sup, Set, Specs) end))
      || {Sup, Set, Specs} <- Sets],
-    eventually(M1, fun() -> misplaced(?BEAMS, ids("b"), [B1, B2, B3], [B3 | All]) end, [],
-               ?SETTLE_MS),
+    eventually(M1, fun() -> misplaced(?BEAMS, ids("b"), [B1, B2, B3], [B3 | All]) end, []),
     ?assertEqual(NativePids, pids(M1, ?NATIVE, [B3 | All])),
     %% The last C node is killed and comes back.
     ring_cluster:kill(Cpp1),
     eventually(M1, fun() -> supervisorring:start_child(?NATIVE, my_sup:counter(n99)) end,
-               {error, {no_member_up, native}}, ?SETTLE_MS),
-    eventually(M1, fun() -> misplaced(?LISTED, ids("l"), [B2], [B1, B2, B3]) end, [], ?SETTLE_MS),
+               {error, {no_member_up, native}}),
+    eventually(M1, fun() -> misplaced(?LISTED, ids("l"), [B2], [B1, B2, B3]) end, []),
     _ = start_cpp("owns_cpp1", B1, Defined),
     Settled([C1], [B1, B2, B3], [B2, C1]).
 
@@ -119,9 +117,9 @@ a_c_node_has_no_part_in_other_supervisors(_Config) ->
     C1 = ring_cluster:node_name("other_cpp1"),
     _ = start_cpp("other_cpp1", B1, []),
     All = lists:sort([C1 | Nodes]),
-    eventually(M1, fun() -> ring_view:up(node()) end, All, ?SETTLE_MS),
+    eventually(M1, fun() -> ring_view:up(node()) end, All),
     Start(?LISTED, "l"),
-    [eventually(M1, fun() -> misplaced(Sup, ids(Letter), Nodes, All) end, [], ?SETTLE_MS)
+    [eventually(M1, fun() -> misplaced(Sup, ids(Letter), Nodes, All) end, [])
      || {Sup, Letter} <- [{?BEAMS, "b"}, {?LISTED, "l"}]],
     ?assertMatch(#{excluded := [{C1, no_supervisor}], without_supervisor := []},
                  in(M1, fun() -> supervisorring:explain(?BEAMS, b1) end)),
@@ -156,7 +154,7 @@ nobody_up_is_one_clear_answer(_Config) ->
     C1 = ring_cluster:node_name("nobody_cpp1"),
     _ = start_cpp("nobody_cpp1", B1,
                   [argument(?NATIVE, {?NATIVE, native, {counters, ids("n")}}, B1)]),
-    eventually(M1, fun() -> misplaced(?NATIVE, ids("n"), [C1], [B1, C1]) end, [], ?SETTLE_MS),
+    eventually(M1, fun() -> misplaced(?NATIVE, ids("n"), [C1], [B1, C1]) end, []),
     ?assertEqual(<<>>, in(M1, fun() -> note(?NATIVE) end)).
 
 a_wrong_set_is_refused(_Config) ->
@@ -176,12 +174,11 @@ members_that_disagree_say_so(_Config) ->
     ok = in(M1, fun() -> owned_sup:start(?BEAMS, [B1], {beam, ids("b")}) end),
     ok = in(M2, fun() -> owned_sup:start(?BEAMS, [B2], {beam, ids("b")}) end),
     [begin
-         eventually(M, fun() -> string:find(note(?BEAMS), "disagree") =/= nomatch end, true,
-                    ?SETTLE_MS),
+         eventually(M, fun() -> string:find(note(?BEAMS), "disagree") =/= nomatch end, true),
          ?assertMatch([_ | _], dropin_kit:lines([{beam, M}],
                                                 "the members disagree about who owns its children"))
      end || M <- Beams],
-    eventually(M2, fun() -> misplaced(?BEAMS, ids("b"), [B1], Nodes) end, [], ?SETTLE_MS),
+    eventually(M2, fun() -> misplaced(?BEAMS, ids("b"), [B1], Nodes) end, []),
     [?assertEqual(B1, in(M, fun() -> supervisorring:exec(?BEAMS, b1, fun erlang:node/0) end))
      || M <- Beams].
 
@@ -191,7 +188,7 @@ beside_a_legacy_member_it_is_refused_or_falls_back(_Config) ->
     {ok, _} = in(Legacy, fun() -> ?MIXED:start() end),
     #{node := N1} = Member = ring_cluster:start_dropin("new1", #{join => [L1]}),
     ring_cluster:legacy_modules(Member),
-    eventually(Member, fun() -> ring_view:up(node()) end, lists:sort([L1, N1]), 15000),
+    eventually(Member, fun() -> ring_view:up(node()) end, lists:sort([L1, N1])),
     Ids = in(Member, fun() -> ?MIXED:ids() end),
     Start = fun() -> in(Member, fun() ->
         process_flag(trap_exit, true),
@@ -202,19 +199,19 @@ beside_a_legacy_member_it_is_refused_or_falls_back(_Config) ->
                  dropin_kit:lines([{beam, Member}], "does not start with members => beam while")),
     %% The legacy member goes; then it starts; that one comes back.
     ring_cluster:stop_beam(Legacy),
-    eventually(Member, fun() -> ring_view:up(node()) end, [N1], 15000),
+    eventually(Member, fun() -> ring_view:up(node()) end, [N1]),
     ?assertEqual(ok, Start()),
-    eventually(Member, fun() -> misplaced(?MIXED, Ids, [N1], [N1]) end, [], ?SETTLE_MS),
+    eventually(Member, fun() -> misplaced(?MIXED, Ids, [N1], [N1]) end, []),
     Again = ring_cluster:start_legacy("old1"),
     {ok, _} = in(Again, fun() -> ?MIXED:start() end),
     eventually(Member, fun() -> string:find(note(?MIXED), "is not kept while") =/= nomatch end,
-               true, ?SETTLE_MS),
-    eventually(Member, fun() -> misplaced(?MIXED, Ids, [L1, N1], [L1, N1]) end, [], ?SETTLE_MS),
+               true),
+    eventually(Member, fun() -> misplaced(?MIXED, Ids, [L1, N1], [L1, N1]) end, []),
     ?assertEqual(in(Again, fun() -> ring_view:legacy_owners(?MIXED, Ids) end),
                  in(Member, fun() -> [supervisorring:find(?MIXED, Id) || Id <- Ids] end)),
     ring_cluster:stop_beam(Again),
-    eventually(Member, fun() -> note(?MIXED) end, <<>>, ?SETTLE_MS),
-    eventually(Member, fun() -> misplaced(?MIXED, Ids, [N1], [N1]) end, [], ?SETTLE_MS).
+    eventually(Member, fun() -> note(?MIXED) end, <<>>),
+    eventually(Member, fun() -> misplaced(?MIXED, Ids, [N1], [N1]) end, []).
 
 %% What they share
 

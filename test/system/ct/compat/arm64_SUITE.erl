@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(NAMES, ["a", "b", "c"]).
 
@@ -37,7 +37,7 @@ children_move_both_ways(Config) ->
 
     Arm = member("c", proplists:get_value(arm64, Config)),
     server_kit:await_owners(A, servers, ?NAMES),
-    [eventually(Member, fun misplaced/0, [], 30000) || Member <- [A, Arm]],
+    [eventually(Member, fun misplaced/0, []) || Member <- [A, Arm]],
     ?assert(lists:member(node_name("c"), in(A, fun() -> lists:map(fun host/1, ids()) end))),
     assert_counts_to(2, A),
     assert_counts_to(3, Arm),
@@ -79,7 +79,7 @@ member(Name, Program) ->
 
 stop(Members) ->
     [in(Member, fun init:stop/0) || Member <- Members],
-    [eventually(fun() -> is_process_alive(Peer) end, false, 60000) || #{peer := Peer} <- Members].
+    [eventually(fun() -> is_process_alive(Peer) end, false) || #{peer := Peer} <- Members].
 
 start_children(Member, Way) ->
     in(Member, fun() ->

@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(SUP, 'Elixir.Meters').
 -define(IDS, [list_to_atom("meter" ++ integer_to_list(N)) || N <- lists:seq(1, 20)]).
@@ -45,7 +45,7 @@ follow(Kind, Config) ->
     ?assertEqual(node_name("cpp1"), in(Old, fun() -> supervisorring:find(?SUP, heat) end)),
     eval(Old, After),
     ring_cluster:signal(First, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(First, 20000)),
+    ?assertEqual(0, ring_cluster:await_exit(First)),
 
     #{node := Cpp} = CNode = c_node(c_node_name(Old), fun(Flags) -> Flags end, Config),
     await_places(Old, [total, heat | ?IDS], CNode),
@@ -62,14 +62,14 @@ follow(Kind, Config) ->
             supervisor:get_childspec({?SUP, Cpp}, total),
         Argument
     end,
-    eventually(New, Step, 2, 15000),
+    eventually(New, Step, 2),
     await_places(New, [total, heat | ?IDS], CNode),
     ?assertEqual([3], tick(New, [total])),
     Spec = in(New, fun() -> 'Elixir.Meter':spec(water, 1) end),
     ?assertMatch({ok, _}, in(New, fun() -> dropin_kit:ask(Cpp, start_child, [?SUP, Spec]) end)),
 
     ring_cluster:signal(CNode, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(CNode, 20000)),
+    ?assertEqual(0, ring_cluster:await_exit(CNode)),
     ?assertEqual(5, in(New, fun() -> gen_server:call(total, tick) end)).
 
 %% The legacy node hands children over before the C node has even heard of it.
@@ -88,7 +88,7 @@ a_c_node_stays_out_without_the_definition(Config) ->
     start_meters(Legacy),
     in(Legacy, fun() -> unregister('Elixir.Meters.GlobalSup') end),
     Refused = c_node("cpp1", fun(Flags) -> Flags end, Config),
-    ?assertNotEqual(0, ring_cluster:await_exit(Refused, 20000)),
+    ?assertNotEqual(0, ring_cluster:await_exit(Refused)),
     Log = ring_cluster:log(Refused),
     ?assertMatch({match, _}, re:run(Log, "not joining: .*--supervisor .*=MODULE@dev1@"), Log),
     ?assertEqual([2], tick(Legacy, ?IDS)),
@@ -176,4 +176,4 @@ await_places(#{node := Node} = Beam, Ids, #{node := Cpp}) ->
         {lists:usort([supervisorring:find(?SUP, Id) || Id <- Ids]),
          ring_view:misplaced(?SUP, Ids, [Cpp, Node])}
     end,
-    eventually(Beam, Places, {[Cpp, Node], {[], []}}, 15000).
+    eventually(Beam, Places, {[Cpp, Node], {[], []}}).

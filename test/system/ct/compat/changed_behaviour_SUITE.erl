@@ -5,9 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3]).
-
--define(MS, 30000).
+-import(eventually, [eventually/2]).
 
 all() ->
     [a_struct_gains_fields, a_struct_of_a_plain_child_gains_fields,
@@ -86,5 +84,5 @@ warns_once(Text, Meet) ->
     [begin
          server_kit:supervise(A, [{name, Module}, {on_demand, Module}]),
          in(A, fun() -> Meet(Module, 1), Meet(Module, 2) end),
-         eventually(fun() -> length(dropin_kit:lines(A, Text)) end, Count, ?MS)
+         eventually(fun() -> length(dropin_kit:lines(A, Text)) end, Count)
      end || {Count, Module} <- [{1, scripted_server}, {2, scripted_worker}]].

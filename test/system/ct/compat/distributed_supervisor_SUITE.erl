@@ -8,12 +8,11 @@
 -import(dropin_kit, [members/1]).
 -import(recording_listener, [told/2]).
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(DS, 'Elixir.DistributedSupervisor').
 -define(REGISTRY, 'Elixir.DistributedSupervisor.Registry').
 -define(SUP, 'Elixir.Workers').
--define(SETTLE_MS, 30000).
 
 suite() -> [{timetrap, {seconds, 120}}].
 
@@ -177,7 +176,7 @@ a_child_that_says_more_than_its_pid_is_kept(Config) ->
         Spec = #{id => any, start => {?MODULE, start_with_info, [{name, a}]}},
         {ok, Pid, info} = ?DS:start_child(Sup, Spec),
         ?assertEqual(Pid, ?DS:whereis(Sup, a)),
-        eventually(fun() -> maps:get(named, supervisorring:explain(Sup, a)) end, true, ?SETTLE_MS)
+        eventually(fun() -> maps:get(named, supervisorring:explain(Sup, a)) end, true)
     end).
 
 a_name_is_taken_once(Config) ->
@@ -192,7 +191,7 @@ a_killed_child_is_restarted_under_its_name(Config) ->
     on(Config, fun(Sup) ->
         {ok, Pid, a} = ?DS:start_child(Sup, {?MODULE, [{name, a}]}),
         exit(Pid, kill),
-        eventually(fun() -> is_other(?DS:whereis(Sup, a), Pid) end, true, ?SETTLE_MS),
+        eventually(fun() -> is_other(?DS:whereis(Sup, a), Pid) end, true),
         ?assertEqual(0, ?DS:call(Sup, a, get))
     end).
 
@@ -203,7 +202,7 @@ a_temporary_child_is_not_restarted(Config) ->
     on(Config, fun(Sup) ->
         {ok, Pid, a} = ?DS:start_child(Sup, {?MODULE, [{name, a}, {restart, temporary}]}),
         exit(Pid, kill),
-        eventually(fun() -> ?DS:children(Sup) end, #{}, ?SETTLE_MS),
+        eventually(fun() -> ?DS:children(Sup) end, #{}),
         {ok, _, a} = ?DS:start_child(Sup, {?MODULE, [{name, a}]})
     end).
 
@@ -212,7 +211,7 @@ a_transient_child_that_ended_can_be_started_again(Config) ->
         [begin
              {ok, Pid, a} = ?DS:start_child(Sup, {?MODULE, [{name, a}, {restart, transient}]}),
              ok = gen_server:stop(Pid),
-             eventually(fun() -> ?DS:whereis(Sup, a) end, undefined, ?SETTLE_MS)
+             eventually(fun() -> ?DS:whereis(Sup, a) end, undefined)
          end || _ <- [first_time, again]]
     end).
 
@@ -264,7 +263,7 @@ a_child_is_reached_by_its_name_from_every_node(Config) ->
              ?assertEqual(ok, ?DS:cast(Sup, Id, add)),
              ?assertEqual(add, ?DS:send(Sup, Id, add)),
              ?assertEqual(ok, gen_server:cast(?DS:via_name(Sup, Id), add)),
-             eventually(fun() -> ?DS:call(Sup, Id, get, 5000) end, Before + 3, ?SETTLE_MS)
+             eventually(fun() -> ?DS:call(Sup, Id, get, 5000) end, Before + 3)
          end || Id <- Ids],
         ?assertEqual(undefined, ?DS:send(Sup, nobody, add)),
         ?assertExit({noproc, _}, ?DS:call(Sup, nobody, get))
@@ -355,7 +354,7 @@ a_late_node_knows_all_children_and_takes_its_share(_Config) ->
         ?DS:local_children(?SUP) =/= []
             andalso lists:all(fun(Id) -> ?DS:node_for(?SUP, Id) =:= node(?DS:whereis(?SUP, Id)) end,
                               Ids)
-    end, true, ?SETTLE_MS),
+    end, true),
     ?assertEqual([1], values(Late, Ids)).
 
 children_can_stay_when_a_node_joins(_Config) ->
@@ -393,7 +392,7 @@ children_keep_their_state_when_their_node_stops_in_order(_Config) ->
 only_the_given_nodes_own_children(_Config) ->
     [First, Second] = Members = members(["given1", "given2"]),
     [start(Member, [{name, ?SUP}, {nodes, nodes_of([Second])}]) || Member <- Members],
-    eventually(First, fun() -> ?DS:nodes(?SUP) end, nodes_of([Second]), ?SETTLE_MS),
+    eventually(First, fun() -> ?DS:nodes(?SUP) end, nodes_of([Second])),
     Started = in(First, fun() -> start_children(?SUP, 10) end),
     ?assertEqual(nodes_of([Second]), lists:usort([node(Pid) || {_, Pid} <- Started])).
 
@@ -406,7 +405,7 @@ listeners_hear_of_the_processes_of_their_node(Config) ->
     on(Config, fun(_) -> [ok = ?DS:terminate_child(Sup, Pid) || {_, Pid} <- Stopped] end),
     on_each(Config, fun(_) ->
         [eventually(fun() -> lists:sort(told(Sup, Callback)) end,
-                    [{Sup, Id, Pid} || {Id, Pid} <- Children, node(Pid) =:= node()], ?SETTLE_MS)
+                    [{Sup, Id, Pid} || {Id, Pid} <- Children, node(Pid) =:= node()])
          || {Callback, Children} <- [{on_process_start, Started}, {on_process_stop, Stopped}]]
     end).
 
@@ -417,7 +416,7 @@ the_others_hear_of_an_instance_that_stops(Config) ->
         [Pid || _ <- lists:seq(1, 20), {ok, Pid, _} <- [?DS:start_child(Sup, ?MODULE)]]
     end),
     in(Second, fun() -> ok = gen_server:stop(top(Sup), shutdown, infinity) end),
-    eventually(First, fun() -> length(told(Sup, on_node_terminate)) end, 1, ?SETTLE_MS),
+    eventually(First, fun() -> length(told(Sup, on_node_terminate)) end, 1),
     [{Sup, Node, shutdown, Statuses}] = in(First, fun() -> told(Sup, on_node_terminate) end),
     ?assertEqual(lists:sort([Pid || Pid <- Children, node(Pid) =:= Node]),
                  lists:sort([Pid || {status, Pid, _, _} <- Statuses])).
@@ -431,11 +430,10 @@ one_listener_hears_of_each_node(_Config) ->
     Heard = fun(Callback) ->
         lists:append([in(Member, fun() -> told(?SUP, Callback) end) || Member <- Members])
     end,
-    eventually(fun() -> Heard(on_node_up) end, [{?SUP, Node, [{node_type, visible}]}], ?SETTLE_MS),
+    eventually(fun() -> Heard(on_node_up) end, [{?SUP, Node, [{node_type, visible}]}]),
     ring_cluster:stop_beam(Third),
-    eventually(fun() -> [Down || {_, Down, _} <- Heard(on_node_down)] end, [Node], ?SETTLE_MS),
-    eventually(fun() -> Heard(handle_node_down) end, [{Node, #{name => ?SUP, last_up => Node}}],
-               ?SETTLE_MS),
+    eventually(fun() -> [Down || {_, Down, _} <- Heard(on_node_down)] end, [Node]),
+    eventually(fun() -> Heard(handle_node_down) end, [{Node, #{name => ?SUP, last_up => Node}}]),
     ?assertEqual({1, [Node]}, {length(Heard(on_node_up)), Heard(handle_node_up)}).
 
 %% ---- what the cases share -----------------------------------------------------------------------
@@ -470,7 +468,7 @@ await_running([Asked | _] = Members, Ids) ->
         Children = ?DS:children(?SUP),
         {lists:sort(maps:keys(Children)),
          lists:usort([node(Pid) || {Pid, _} <- maps:values(Children)]) -- Nodes}
-    end, {Ids, []}, ?SETTLE_MS).
+    end, {Ids, []}).
 
 values(Member, Ids) ->
     lists:usort(in(Member, fun() -> [?DS:call(?SUP, Id, get) || Id <- Ids] end)).

@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(RING, 'Elixir.GenServerring').
 -define(CRDT, 'Elixir.Supervisorring.Crdt').
@@ -56,7 +56,7 @@ what_a_callback_returns_is_done(Config) ->
         ?assertEqual(later, ?RING:call(?NAME, {reply, later})),
         ?assertEqual(thrown, ?RING:call(?NAME, {throw, {reply, thrown, ?CRDT:new(counter)}})),
         ?assertEqual(bye, ?RING:call(?NAME, {return, {stop, normal, bye, ?CRDT:new(counter)}})),
-        eventually(fun() -> whereis(?NAME) end, undefined, ?SETTLE_MS),
+        eventually(fun() -> whereis(?NAME) end, undefined),
         start(),
         ?assertExit({{bad_return_value, nonsense}, _}, ?RING:call(?NAME, {return, nonsense})),
         start(),
@@ -69,7 +69,7 @@ a_timeout_is_not_disturbed_by_gossip(Config) ->
     in(Config, fun() ->
         start(),
         ok = ?RING:call(?NAME, {return, {reply, ok, ?CRDT:new(counter), 1300}}),
-        eventually(fun() -> told(message) end, [timeout], ?SETTLE_MS),
+        eventually(fun() -> told(message) end, [timeout]),
         ok = ?RING:call(?NAME, {return, {reply, ok, ?CRDT:new(counter), 200}}),
         0 = ?RING:call(?NAME, get),
         timer:sleep(400),
@@ -126,10 +126,9 @@ writer_reader_monitor_and_crasher(_Config) ->
     [N1, N2, N3, N4] = Nodes = nodes_of(Members),
     [in(Member, fun start/0) || Member <- Members],
     Write = fun() -> in(Writer, fun() -> ?RING:cast(?NAME, increment) end) end,
-    Read = fun(Expected) -> eventually(Reader, fun() -> ?RING:call(?NAME, get) end, Expected,
-                                       ?SETTLE_MS) end,
+    Read = fun(Expected) -> eventually(Reader, fun() -> ?RING:call(?NAME, get) end, Expected) end,
     Sees = fun(All, Up) -> eventually(Monitor, fun() -> {?RING:all(?NAME), ?RING:up(?NAME)} end,
-                                      {All, Up}, ?SETTLE_MS) end,
+                                      {All, Up}) end,
     Write(),
     in(Writer, fun() -> ?RING:add_node(?NAME, N2) end),
     Read(1),
@@ -146,9 +145,9 @@ writer_reader_monitor_and_crasher(_Config) ->
     %% One that is forced down by one member is soon for all.
     ?assertEqual([N2], in(Monitor, fun() -> ?RING:force_down(?NAME, N2) end)),
     Sees(Nodes, [N1, N3]),
-    eventually(Writer, fun() -> ?RING:up(?NAME) end, [N1, N3], ?SETTLE_MS),
+    eventually(Writer, fun() -> ?RING:up(?NAME) end, [N1, N3]),
     Write(),
-    eventually(Monitor, fun() -> ?RING:call(?NAME, get) end, 3, ?SETTLE_MS),
+    eventually(Monitor, fun() -> ?RING:call(?NAME, get) end, 3),
     timer:sleep(1500),
     ?assertEqual(2, in(Reader, fun() -> ?RING:call(?NAME, get) end)),
     ?assertEqual([], in(Monitor, fun() -> ?RING:unforce_down(?NAME, N2) end)),
@@ -168,7 +167,7 @@ a_ring_starts_from_the_originals_file(_Config) ->
         start(),
         ?assertEqual(lists:sort([node(), 'm@127.0.0.1', 'o@127.0.0.1']), ?RING:all(?NAME)),
         ?assertEqual([node()], ?RING:up(?NAME)),
-        eventually(fun() -> told(ring) end, [{{[], [node()]}, ?NAME, init}], ?SETTLE_MS),
+        eventually(fun() -> told(ring) end, [{{[], [node()]}, ?NAME, init}]),
         %% What was added after a start was lost: it counted from the beginning.
         ok = ?RING:add_node(?NAME, 'p@127.0.0.1'),
         ?assert(lists:member('p@127.0.0.1', ?RING:all(?NAME))),
@@ -185,12 +184,12 @@ a_member_that_starts_again_counts_on(_Config) ->
     [First, Second] = ring(["again1", "again2"]),
     Count = fun() -> ?RING:cast(?NAME, {increment, node()}) end,
     [in(Second, Count) || _ <- lists:seq(1, 5)],
-    eventually(First, fun() -> ?RING:call(?NAME, get) end, 5, ?SETTLE_MS),
+    eventually(First, fun() -> ?RING:call(?NAME, get) end, 5),
     ring_cluster:stop_beam(Second),
     Again = member("again2"),
     ?assertEqual(5, in(Again, fun() -> start(), ?RING:call(?NAME, get) end)),
     in(Again, Count),
-    eventually(First, fun() -> ?RING:call(?NAME, get) end, 6, ?SETTLE_MS).
+    eventually(First, fun() -> ?RING:call(?NAME, get) end, 6).
 
 %% The others know of changes by this node that it has forgotten.
 a_member_without_its_file_loses_nothing(_Config) ->
@@ -203,7 +202,7 @@ a_member_without_its_file_loses_nothing(_Config) ->
     Again = member("lost2"),
     in(Again, fun() -> start(), ?RING:add_node(?NAME, 'y@127.0.0.1') end),
     All = lists:sort(['y@127.0.0.1' | nodes_of([First, Second])]),
-    [eventually(Member, fun() -> ?RING:all(?NAME) end, All, ?SETTLE_MS)
+    [eventually(Member, fun() -> ?RING:all(?NAME) end, All)
      || Member <- [First, Again]].
 
 a_removed_node_forgets_the_ring_and_stops(_Config) ->
@@ -211,8 +210,8 @@ a_removed_node_forgets_the_ring_and_stops(_Config) ->
     File = filename:join(ring_cluster:data_dir("gone2"), "test_ring.ring"),
     ?assert(filelib:is_regular(File)),
     in(First, fun() -> ?RING:del_node(?NAME, Removed) end),
-    eventually(Second, fun() -> ?RING:all(?NAME) end, nodes_of([First]), ?SETTLE_MS),
-    eventually(fun() -> is_process_alive(maps:get(peer, Second)) end, false, ?SETTLE_MS),
+    eventually(Second, fun() -> ?RING:all(?NAME) end, nodes_of([First])),
+    eventually(fun() -> is_process_alive(maps:get(peer, Second)) end, false),
     ?assertNot(filelib:is_regular(File)),
     ?assertEqual(nodes_of([First]), in(First, fun() -> ?RING:all(?NAME) end)).
 
@@ -223,27 +222,25 @@ members_find_each_other_after_a_partition(_Config) ->
     [in(Member, fun() -> erlang:set_cookie(Other, no_entry) end)
      || {Member, Other} <- [{First, N2}, {Second, N1}]],
     in(First, fun() -> erlang:disconnect_node(N2) end),
-    [eventually(Member, fun() -> ?RING:up(?NAME) end, [Node], ?SETTLE_MS)
+    [eventually(Member, fun() -> ?RING:up(?NAME) end, [Node])
      || {Member, Node} <- lists:zip(Members, Nodes)],
     [in(Member, fun() -> ?RING:cast(?NAME, increment) end) || Member <- Members],
     [in(Member, fun() -> erlang:set_cookie(Other, erlang:get_cookie()) end)
      || {Member, Other} <- [{First, N2}, {Second, N1}]],
-    [eventually(Member, fun() -> {?RING:up(?NAME), ?RING:call(?NAME, get)} end, {Nodes, 2},
-                ?SETTLE_MS) || Member <- Members].
+    [eventually(Member, fun() -> {?RING:up(?NAME), ?RING:call(?NAME, get)} end, {Nodes, 2}) || Member <- Members].
 
 %% ---- what members say to each other -------------------------------------------------------------
 
 %% Once a second would take half a minute.
 a_change_is_everywhere_at_once(_Config) ->
     [First | Others] = ring(["fast1", "fast2", "fast3"]),
-    {Microseconds, _} = timer:tc(fun() ->
+    promptness:within(15000, fun() ->
         [begin
              in(First, fun() -> ?RING:cast(?NAME, increment) end),
-             [eventually(Other, fun() -> ?RING:call(?NAME, get) end, N, ?SETTLE_MS)
+             [eventually(Other, fun() -> ?RING:call(?NAME, get) end, N)
               || Other <- Others]
          end || N <- lists:seq(1, 30)]
-    end),
-    ?assert(Microseconds < 15000000).
+    end).
 
 %% This process is a member of ours. Beside its messages, `docs/internals/protocol.md'.
 members_of_ours_are_told_what_has_changed(_Config) ->
@@ -299,7 +296,7 @@ received() ->
 what_does_not_fit_is_refused_and_told_once(_Config) ->
     [First, #{node := Other} = Second] = Members = ring(["bad1", "bad2"]),
     in(First, fun() -> ?RING:cast(?NAME, increment) end),
-    eventually(Second, fun() -> ?RING:call(?NAME, get) end, 1, ?SETTLE_MS),
+    eventually(Second, fun() -> ?RING:call(?NAME, get) end, 1),
     in(First, fun() ->
         {ok, #{node_set := Nodes, payload := Counter} = Good} = ?RING:call(?NAME, get_ring),
         Say = fun(Bad) -> ?RING:cast(?NAME, {reconcile, Bad#{from_node => [bad@host]}}) end,
@@ -324,7 +321,7 @@ what_does_not_fit_is_refused_and_told_once(_Config) ->
     end),
     in(First, fun() -> ?RING:cast(?NAME, increment) end),
     [eventually(Member, fun() -> {?RING:all(?NAME), ?RING:call(?NAME, get)} end,
-                {nodes_of(Members), 2}, ?SETTLE_MS) || Member <- Members].
+                {nodes_of(Members), 2}) || Member <- Members].
 
 warnings(Part) ->
     [Text || {warning, Text, _} <- log_lines:events(), string:find(Text, Part) =/= nomatch].
@@ -333,12 +330,12 @@ warnings(Part) ->
 a_callback_that_raises_harms_nobody_else(_Config) ->
     [First, Second] = Members = ring(["raise1", "raise2"]),
     in(First, fun() -> ?RING:cast(?NAME, increment) end),
-    eventually(Second, fun() -> ?RING:call(?NAME, get) end, 1, ?SETTLE_MS),
+    eventually(Second, fun() -> ?RING:call(?NAME, get) end, 1),
     in(Second, fun() -> ?RING:cast(?NAME, what_it_does_not_know) end),
     eventually(First, fun() -> {?RING:up(?NAME), ?RING:call(?NAME, get)} end,
-               {nodes_of([First]), 1}, ?SETTLE_MS),
+               {nodes_of([First]), 1}),
     ?assertEqual(1, in(Second, fun() -> start(), ?RING:call(?NAME, get) end)),
-    eventually(First, fun() -> ?RING:up(?NAME) end, nodes_of(Members), ?SETTLE_MS).
+    eventually(First, fun() -> ?RING:up(?NAME) end, nodes_of(Members)).
 
 a_member_that_stops_tells_its_last_changes(_Config) ->
     [First, Second] = ring(["last1", "last2"]),
@@ -351,14 +348,14 @@ a_member_that_stops_tells_its_last_changes(_Config) ->
              Stop()
          end),
          eventually(First, fun() -> {?RING:up(?NAME), ?RING:call(?NAME, get)} end,
-                    {nodes_of([First]), Count}, ?SETTLE_MS)
+                    {nodes_of([First]), Count})
      end || {Stop, Count} <- lists:zip(Stops, [100, 200])].
 
 stop_ends_all_members(_Config) ->
     [First, Second] = Members = ring(["stop1", "stop2"]),
     in(Second, fun() -> ?RING:cast(?NAME, increment), ?RING:cast(?NAME, increment) end),
     ?assertEqual(ok, in(First, fun() -> ?RING:stop({?NAME, node()}) end)),
-    [eventually(Member, fun() -> whereis(?NAME) end, undefined, ?SETTLE_MS) || Member <- Members].
+    [eventually(Member, fun() -> whereis(?NAME) end, undefined) || Member <- Members].
 
 %% ---- what the cases share -----------------------------------------------------------------------
 
@@ -398,7 +395,7 @@ ring(Names) ->
     [in(Member, fun start/0) || Member <- Members],
     Nodes = nodes_of(Members),
     in(First, fun() -> [ok = ?RING:add_node(?NAME, Node) || Node <- Nodes] end),
-    [eventually(Member, fun() -> ?RING:up(?NAME) end, Nodes, ?SETTLE_MS) || Member <- Members],
+    [eventually(Member, fun() -> ?RING:up(?NAME) end, Nodes) || Member <- Members],
     await_same_changes(Members),
     Members.
 
@@ -408,8 +405,7 @@ await_same_changes(Members) ->
         {ok, #{node_set := #{vclock := Clock}}} = ?RING:call(?NAME, get_ring),
         lists:sort(Clock)
     end,
-    eventually(fun() -> length(lists:usort([in(Member, Changes) || Member <- Members])) end, 1,
-               ?SETTLE_MS).
+    eventually(fun() -> length(lists:usort([in(Member, Changes) || Member <- Members])) end, 1).
 
 start() -> start(?NAME).
 

@@ -6,7 +6,7 @@
 
 -import(dropin_kit, [await_one_of_each/2]).
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(SUP, 'Elixir.MixedSup').
 
@@ -26,7 +26,7 @@ members_agree(Config) ->
     Members = proplists:get_value(legacy, Config),
     Nodes = [Node || #{node := Node} <- Members],
     [eventually(Member, fun() -> {ring_view:all(node()), ring_view:up(node())} end,
-                {Nodes, Nodes}, 10000)
+                {Nodes, Nodes})
      || Member <- Members],
     Ids = lists:seq(1, 100),
     [Owners | Others] = [in(Member, fun() -> ring_view:legacy_owners(sup, Ids) end)
@@ -66,23 +66,23 @@ children_move_with_their_state(Config) ->
     ok = in(L3, fun() -> sys:suspend('Elixir.NanoRing') end),
     eventually(fun() -> [in(L, fun() -> lists:member(N3, ring_view:up(node())) end)
                          || L <- [L1, L2]] end,
-               [false, false], 15000),
+               [false, false]),
     [eventually(L1,
                 fun() -> is_pid(rpc:call(supervisorring:find(?SUP, Id), erlang, whereis, [Id])) end,
-                true, 5000) || Id <- Moving],
+                true) || Id <- Moving],
     [in(L1, fun() -> gen_server:cast({Id, supervisorring:find(?SUP, Id)}, {set, 8}) end)
      || Id <- Moving],
     ok = in(L3, fun() -> sys:resume('Elixir.NanoRing') end),
-    [eventually(L, fun() -> lists:member(N3, ring_view:up(node())) end, true, 15000)
+    [eventually(L, fun() -> lists:member(N3, ring_view:up(node())) end, true)
      || L <- Members],
     await_one_of_each(L1, Members),
-    [eventually(L3, fun() -> gen_server:call(Id, get) end, 8, 5000) || Id <- Moving].
+    [eventually(L3, fun() -> gen_server:call(Id, get) end, 8) || Id <- Moving].
 
 a_killed_member_is_down_for_the_others(Config) ->
     [L1, L2, L3] = proplists:get_value(legacy, Config),
     catch in(L3, fun() -> os:cmd("kill -KILL " ++ os:getpid()) end),
     [eventually(Member, fun() -> ring_view:up(node()) end,
-                [Node || #{node := Node} <- [L1, L2]], 15000)
+                [Node || #{node := Node} <- [L1, L2]])
      || Member <- [L1, L2]].
 
 a_deleted_member_ends_and_forgets(Config) ->
@@ -92,6 +92,6 @@ a_deleted_member_ends_and_forgets(Config) ->
     ok = in(L1, fun() -> 'Elixir.NanoRing':del_node(N2) end),
     eventually(L1, fun() -> {lists:member(N2, ring_view:all(node())),
                                          ring_view:up(node())} end,
-               {false, [N1]}, 30000),
+               {false, [N1]}),
     %% The deleted member hears of it by gossip.
-    eventually(fun() -> filelib:is_regular(File) end, false, 5000).
+    eventually(fun() -> filelib:is_regular(File) end, false).

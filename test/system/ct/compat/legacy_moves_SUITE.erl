@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 -import(move_kit, [source/1, target/2, counts/1, run_in_background/1, run/1, fault/2, crash/1,
                    state/1, number/1, begin_migrate/2, tell_of_migrations/1, migrations/1, go/2,
                    call_in_background/2, answer/2, moving_to/2, where/1, await_once/1,
@@ -37,7 +37,7 @@ init_per_testcase(Case, Config) ->
 from_legacy(With) ->
     Legacy = ring_cluster:start_legacy("legacy"),
     run(Legacy),
-    eventually(Legacy, fun() -> length(ring_view:running(?SUP, [node()])) end, length(?IDS), 10000),
+    eventually(Legacy, fun() -> length(ring_view:running(?SUP, [node()])) end, length(?IDS)),
     in(Legacy, fun() -> [ok = gen_server:call(Id, {take, state(Id)}) || Id <- ?IDS] end),
     [{legacy, Legacy}, {target, target(Legacy, #{})} | With].
 
@@ -85,10 +85,10 @@ a_child_that_a_third_beam_still_runs_is_not_started_again(Config) ->
     eventually(Next, fun() ->
         #{owner := Owner, here := Here, doing := Doing} = supervisorring:explain(?SUP, Id),
         Owner =:= node() andalso (Here =:= running orelse Doing =:= Waits)
-    end, true, 15000),
+    end, true),
     ?assertEqual([Holder], [Node || {Child, Node} <- where([Source, Next]), Child =:= Id]),
     fault(Source, none),
-    eventually(fun() -> lists:member({Id, NextNode}, where([Next])) end, 20000),
+    eventually(fun() -> lists:member({Id, NextNode}, where([Next])) end),
     ?assertEqual({Id, number(Id)}, lists:keyfind(Id, 1, counts(Next))).
 
 %% Starts a member with a name that makes it the child's owner.
@@ -101,7 +101,7 @@ join_as_owner(Id, Prefix, [First | _] = Nodes) ->
     {value, Name} = lists:search(Owns, [Prefix ++ integer_to_list(N) || N <- lists:seq(1, 500)]),
     Member = ring_cluster:start_dropin(Name, #{join => [First]}),
     run_in_background(Member),
-    eventually(Member, fun() -> supervisorring:find(?SUP, Id) =:= node() end, true, 15000),
+    eventually(Member, fun() -> supervisorring:find(?SUP, Id) =:= node() end, true),
     Member.
 
 a_legacy_member_dies_during_migrate(Config) ->
@@ -119,7 +119,7 @@ a_legacy_member_that_gives_it_away_dies_before_migrate(Config) ->
     Teller = tells(Target, tell_start),
     run_in_background(Target),
     _ = told(Target, Teller),
-    eventually(fun() -> is_giving_away(Legacy) end, 20000),
+    eventually(fun() -> is_giving_away(Legacy) end),
     crash(Legacy),
     go(Target, {Teller, none}),
     await_all_on(Target),
@@ -153,7 +153,7 @@ tells(Member, Fault) ->
 
 %% The first child.
 told(Member, Teller) ->
-    eventually(fun() -> in(Member, fun() -> migrations(Teller) end) =/= [] end, 20000),
+    eventually(fun() -> in(Member, fun() -> migrations(Teller) end) =/= [] end),
     [{Id, _} | _] = in(Member, fun() -> migrations(Teller) end),
     Id.
 
@@ -165,11 +165,11 @@ is_giving_away(Legacy) ->
     end).
 
 await_all_on(#{node := Node} = Member) ->
-    eventually(fun() -> where([Member]) end, lists:sort([{Id, Node} || Id <- ?IDS]), 30000).
+    eventually(fun() -> where([Member]) end, lists:sort([{Id, Node} || Id <- ?IDS])).
 
 join_legacy(#{node := First} = Source) ->
     #{node := Node} = Legacy = ring_cluster:start_legacy("legacy", [First]),
-    eventually(Source, fun() -> lists:member(Node, ring_view:up(node())) end, true, 15000),
-    eventually(Legacy, fun() -> lists:member(First, ring_view:up(node())) end, true, 15000),
+    eventually(Source, fun() -> lists:member(Node, ring_view:up(node())) end, true),
+    eventually(Legacy, fun() -> lists:member(First, ring_view:up(node())) end, true),
     run(Legacy),
     Legacy.

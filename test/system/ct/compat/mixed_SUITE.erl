@@ -6,10 +6,9 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 
 -define(SUP, 'Elixir.MixedSup').
--define(SETTLE_MS, 30000).
 
 all() ->
     [{group, on_one_ring},
@@ -181,7 +180,7 @@ a_killed_program_comes_back(Config) ->
     Again = start("cpp2", [N1]),
     await_children(Config, Legacy ++ [C1, Again], ids(Config)),
     eventually(fun() -> counts(Config, ids(Config)) end,
-               [{Id, Count} || {Id, _, Count} <- Before], 5000).
+               [{Id, Count} || {Id, _, Count} <- Before]).
 
 %% What a program has goes to the member that is back with its count; what the other legacy member
 %% has is killed when that one does not run the supervisor yet.
@@ -193,7 +192,7 @@ a_killed_legacy_member_comes_back(Config) ->
     Before = [{Id, Count} || {Id, Owner, Count} <- set_counts(Config), Owner =/= N1],
     Again = start("legacy2", [N1]),
     await_children(Config, [L1, Again | Programs], ids(Config)),
-    eventually(fun() -> counts(Config, [Id || {Id, _} <- Before]) end, Before, 5000).
+    eventually(fun() -> counts(Config, [Id || {Id, _} <- Before]) end, Before).
 
 %% Children are added and deleted on both kinds, meanwhile one of each kind is killed and comes
 %% back.
@@ -246,7 +245,7 @@ a_supervisor_that_fails_on_a_program_ends_everywhere(Config) ->
     eventually(fun() -> on_legacy(Config, fun() ->
         _ = [catch gen_server:call({Id, Program}, crash) || _ <- lists:seq(1, 25)],
         rpc:call(Program, erlang, whereis, ['Elixir.MixedSup.GlobalSup'])
-    end) end, undefined, 9000),
+    end) end, undefined),
     await_end(Config).
 
 await_end(Config) ->
@@ -255,7 +254,7 @@ await_end(Config) ->
         [{Node, Name} || Node <- Nodes, Name <- [?SUP, 'Elixir.MixedSup.GlobalSup',
                                                  'Elixir.MixedSup.ChildManager'],
                          rpc:call(Node, erlang, whereis, [Name]) =/= undefined]
-    end) end, [], 10000),
+    end) end, []),
     [?assertMatch(Pid when is_pid(Pid), on_legacy(Config, fun() ->
         rpc:call(Node, erlang, whereis, ['Elixir.NanoRing'])
     end))
@@ -264,9 +263,9 @@ await_end(Config) ->
 %% Every member sees exactly these members up, and each child runs on its owner and nowhere else.
 await_children(Config, Members, Ids) ->
     Nodes = nodes_of(Members),
-    [eventually(fun() -> on_legacy(Config, fun() -> ring_view:up(Node) end) end, Nodes, ?SETTLE_MS)
+    [eventually(fun() -> on_legacy(Config, fun() -> ring_view:up(Node) end) end, Nodes)
      || Node <- Nodes],
-    eventually(fun() -> on_legacy(Config, fun() -> misplaced(Nodes, Ids) end) end, [], ?SETTLE_MS).
+    eventually(fun() -> on_legacy(Config, fun() -> misplaced(Nodes, Ids) end) end, []).
 
 %% {Id, Owner, Where} of each child that does not run once and on its owner.
 misplaced(Nodes, Ids) ->

@@ -6,12 +6,11 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 
 -define(RING, 'Elixir.GenServerring').
 -define(CRDT, 'Elixir.Supervisorring.Crdt').
 -define(NAME, visits).
--define(SETTLE_MS, 20000).
 
 suite() -> [{timetrap, {seconds, 120}}].
 
@@ -48,7 +47,7 @@ every_node_counts_and_all_agree(Config) ->
             ++ "  up, has all changes",
     eventually(fun() ->
         re:run(ring_cluster:status(node_name("cpp1")), Shown, [dotall, {capture, none}])
-    end, match, ?SETTLE_MS).
+    end, match).
 
 %% Its ring file names the others, and they have its own changes, too.
 a_c_node_that_was_killed_is_back_with_the_count(Config) ->
@@ -60,8 +59,7 @@ a_c_node_that_was_killed_is_back_with_the_count(Config) ->
     in(Config, fun() -> ?RING:cast({?NAME, node_name("cpp2")}, increment) end),
     #{} = c_node("cpp1", Config),
     in(Config, fun() ->
-        eventually(fun() -> is_list(catch ?RING:all({?NAME, node_name("cpp1")})) end, true,
-                   ?SETTLE_MS),
+        eventually(fun() -> is_list(catch ?RING:all({?NAME, node_name("cpp1")})) end, true),
         ?RING:cast({?NAME, node_name("cpp1")}, increment)
     end),
     await_count(Config, Members, 3).
@@ -78,7 +76,7 @@ a_removed_c_node_leaves_the_ring(Config) ->
     in(Config, fun() -> ?RING:del_node(?NAME, Cpp2) end),
     await(Config, Others, fun(Node) -> ?RING:all({?NAME, Node}) end, Others),
     in(Config, fun() ->
-        eventually(fun() -> element(1, catch ?RING:all({?NAME, Cpp2})) end, 'EXIT', ?SETTLE_MS)
+        eventually(fun() -> element(1, catch ?RING:all({?NAME, Cpp2})) end, 'EXIT')
     end).
 
 what_a_c_node_refuses_harms_nobody(Config) ->
@@ -94,7 +92,7 @@ what_a_c_node_refuses_harms_nobody(Config) ->
     end),
     await_count(Config, proplists:get_value(members, Config), 1),
     eventually(fun() -> re:run(ring_cluster:log(Program), "refused: ", [{capture, none}]) end,
-               match, ?SETTLE_MS).
+               match).
 
 %% ---- members ------------------------------------------------------------------------------------
 
@@ -119,8 +117,7 @@ await_count(Where, Members, Count) ->
 %% Where: from there all these members are asked, until each answers the same.
 await(Where, Members, Ask, Expected) ->
     in(Where, fun() ->
-        eventually(fun() -> [catch Ask(Node) || Node <- Members] end, [Expected || _ <- Members],
-                   ?SETTLE_MS)
+        eventually(fun() -> [catch Ask(Node) || Node <- Members] end, [Expected || _ <- Members])
     end).
 
 %% ---- the callback module ------------------------------------------------------------------------

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(NAMES, ["a", "b", "c"]).
 
@@ -56,7 +56,7 @@ upgrade_from_25() ->
     Processes = fun() -> {whereis(servers), supervisor:which_children(supervisorring_sup)} end,
     Before = [in(Member, Processes) || Member <- Old],
     Early = ring_cluster:start_dropin({"early", #{otp => "29"}}, settings()),
-    eventually(fun() -> dropin_kit:lines(Early, "OTP 25") =/= [] end, true, 15000),
+    eventually(fun() -> dropin_kit:lines(Early, "OTP 25") =/= [] end, true),
     assert_counts_to(2, A),
     ?assertEqual(Before, [in(Member, Processes) || Member <- Old]),
     ring_cluster:stop_beam(Early),
@@ -95,7 +95,7 @@ member(Name, Otp) ->
 
 stop(#{peer := Peer} = Member) ->
     in(Member, fun init:stop/0),
-    eventually(fun() -> is_process_alive(Peer) end, false, 30000).
+    eventually(fun() -> is_process_alive(Peer) end, false).
 
 start_children(Member) ->
     in(Member, fun() ->
@@ -113,4 +113,4 @@ assert_counts_to(Count, Member) ->
                    #{owner := Owner} = supervisorring:explain(pool, Id),
                    Owner =/= supervisorring:find(pool, Id)
                end,
-    eventually(Member, fun() -> lists:filter(Disputed, ids()) end, [], 15000).
+    eventually(Member, fun() -> lists:filter(Disputed, ids()) end, []).

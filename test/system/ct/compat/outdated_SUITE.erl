@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 -import(embedded_kit, [call/3]).
 -import(voters_kit, [status/2, has/2]).
 
@@ -39,7 +39,7 @@ kept_apart(#{partitions := Policy} = Env) ->
     Store = maps:from_list([{store, postgres} || is_map_key(store, Env)]),
     Outdated = [join("old", maps:merge(Hello, Store), Node)],
     Pairs = [{Member, Old} || Member <- Members, Old <- Outdated],
-    [eventually(fun() -> length(advice(Member, Old)) end, 1, 30000) || {Member, Old} <- Pairs],
+    [eventually(fun() -> length(advice(Member, Old)) end, 1) || {Member, Old} <- Pairs],
     [in(Old, fun() -> meddle(To) end) || {#{node := To}, Old} <- Pairs],
     ?assertEqual([2], lists:usort([call(First, Id, {add, 1}) || Id <- ?IDS])),
     server_kit:await_owners(First, pool, ["x", "y"]),
@@ -52,7 +52,7 @@ kept_apart(#{partitions := Policy} = Env) ->
     Children = in(First, fun() -> supervisorring:which_children(pool) end),
     ?assertEqual(?IDS, lists:sort([Id || {Id, _, _, _} <- Children])),
     Heard = fun() -> gen_server:call(supervisorring_peer, heard) end,
-    [eventually(fun() -> in(Old, Heard) end, {[[], []], [gossip]}, 30000) || Old <- Outdated],
+    [eventually(fun() -> in(Old, Heard) end, {[[], []], [gossip]}) || Old <- Outdated],
     a_newcomer_is_refused(Env, Node).
 
 advice(Member, #{node := Node}) -> dropin_kit:lines(Member, lists:concat([Node, "'", ?ADVICE])).
@@ -87,14 +87,14 @@ a_schema_in_use_by_0_3_keeps_its_version(_Config) ->
     "" = Psql("insert into supervisorring.members values (7, 'old', now() + interval '1 hour')"),
     spawn(fun() -> Psql("select pg_advisory_lock(7), pg_sleep(300)") end),
     Holder = " from pg_locks where locktype = 'advisory' and objid = 7",
-    eventually(fun() -> Psql("select count(*)" ++ Holder) end, "1", 20000),
+    eventually(fun() -> Psql("select count(*)" ++ Holder) end, "1"),
     Member = ring_cluster:start_dropin("store1", #{store => postgres_kit:url(Server)}),
     Advice = "old runs a release before 0.4 (upgrade all members to 0.4 first, or stop them all",
-    eventually(fun() -> dropin_kit:lines(Member, Advice) =/= [] end, true, 20000),
+    eventually(fun() -> dropin_kit:lines(Member, Advice) =/= [] end, true),
     Version = "select version from supervisorring.supervisorring_store",
     ?assertEqual("1", Psql(Version)),
     "t" = Psql("select pg_terminate_backend(pid)" ++ Holder),
-    eventually(fun() -> Psql(Version) end, "2", 20000),
+    eventually(fun() -> Psql(Version) end, "2"),
     store_kit:supervise(Member),
     embedded_kit:await_ready(Member),
     ?assertEqual(2, store_kit:call(Member, 1, increment)).

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(SUP, actors).
 -define(IDS, lists:seq(1, 32)).
@@ -43,10 +43,10 @@ a_handoff_waits_for_a_suspended_handler(Config) ->
         move_kit:spawn_answering(fun() -> supervisorring:call(?SUP, Called, Slow, 15000) end)
     end),
     Seen = fun() -> element(2, process_info(Witness, messages)) end,
-    eventually(Beam, Seen, [began, began], 5000),
+    eventually(Beam, Seen, [began, began]),
     in(Beam, fun() -> [ok = supervisorring:cast(?SUP, Id, {add, 10}) || Id <- [Called, Cast]] end),
     ring_cluster:signal(Source, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(Source, 40000)),
+    ?assertEqual(0, ring_cluster:await_exit(Source)),
     ?assertEqual(1, move_kit:answer(Beam, Job)),
     ?assertEqual([11, 11], [call(Beam, Id, get) || Id <- [Called, Cast]]),
     ?assertEqual([began, began], in(Beam, Seen)).
@@ -56,7 +56,7 @@ checkpoints_survive_a_kill(Config) ->
     [ok = call(Beam, Id, {Request, 5})
      || {Id, Request} <- [{A, add_saved}, {B, add_awaiting_save}, {C, add_later_saved}]],
     ring_cluster:kill(Source),
-    eventually(fun() -> [call(Beam, Id, get) || Id <- [A, B, C]] end, [5, 5, 5], 15000).
+    eventually(fun() -> [call(Beam, Id, get) || Id <- [A, B, C]] end, [5, 5, 5]).
 
 %% Returns the BEAM, one of two C nodes, and the children that this node holds.
 ring(Config) ->
@@ -67,8 +67,8 @@ ring(Config) ->
             "--workers", proplists:get_value(workers, Config)],
     [#{node := Node} = Source, _] = [ring_cluster:start_ringnode(Name, Args) || Name <- Names],
     eventually(Beam, fun() -> lists:usort([catch supervisorring:find(?SUP, Id) || Id <- ?IDS]) end,
-               lists:map(fun ring_cluster:node_name/1, Names), 15000),
-    [eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0, 15000)
+               lists:map(fun ring_cluster:node_name/1, Names)),
+    [eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0)
      || Name <- Names],
     Start = fun(Id) ->
         Spec = #{id => Id, start => {tallier, start_link, []}},

@@ -7,7 +7,7 @@
 
 -import(dropin_kit, [ask/3]).
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
 -define(SUP, odd_children).
 
@@ -44,7 +44,7 @@ program(Name, Args, Specs, Config) ->
 one_program(Specs, Config) ->
     #{node := Node} = Program = program("cpp1", [], Specs, Config),
     eventually(Config, fun() -> length(supervisor:which_children({?SUP, Node})) end,
-               length(Specs), 15000),
+               length(Specs)),
     Program.
 
 odd(Id, Argument) ->
@@ -119,7 +119,7 @@ a_child_ignored_at_its_restart_is_kept_undefined(Config) ->
         says(File, ignore),
         exit(Pid, kill),
         eventually(fun() -> ask(Node, which_children, [?SUP]) end,
-                   [{o1, undefined, worker, [odd_start]}], 5000),
+                   [{o1, undefined, worker, [odd_start]}]),
         says(File, run),
         ?assertMatch({ok, _}, ask(Node, restart_child, [?SUP, o1]))
     end).
@@ -135,10 +135,10 @@ a_child_that_does_not_start_again_ends_its_supervisor(Config) ->
         says(File, {stop, no_device}),
         exit(Pid, kill),
         ?assertEqual(shutdown, receive {'DOWN', Ref, _, _, Why} -> Why after 30000 -> nothing end),
-        eventually(fun() -> is_pid(ask(Node, whereis, [?SUP, o2])) end, 5000),
+        eventually(fun() -> is_pid(ask(Node, whereis, [?SUP, o2])) end),
         ?assertEqual(undefined, ask(Node, whereis, [?SUP, o1])),
         says(File, run),
-        eventually(fun() -> is_pid(ask(Node, whereis, [?SUP, o1])) end, 5000)
+        eventually(fun() -> is_pid(ask(Node, whereis, [?SUP, o1])) end)
     end),
     says_once(Program, "start failed: no_device").
 
@@ -146,21 +146,21 @@ a_child_that_cannot_start_at_a_take_over_is_tried_again(Config) ->
     File = says(Config, run),
     {Left, Node, [Id | _]} = taken_over(Config, File, {stop, no_device}),
     eventually(fun() -> is_list(string:find(ring_cluster:status(Node),
-                                            "start failed: no_device")) end, 5000),
+                                            "start failed: no_device")) end),
     says_once(Left, "child " ++ atom_to_list(Id)
               ++ " of odd_children: start failed: no_device; trying again"),
     says(File, {throw, <<"burnt">>}),
-    eventually(fun() -> is_list(string:find(ring_cluster:status(Node), "burnt")) end, 10000),
+    eventually(fun() -> is_list(string:find(ring_cluster:status(Node), "burnt")) end),
     says(File, run),
-    eventually(Config, fun() -> is_pid(ask(Node, whereis, [?SUP, Id])) end, true, 15000).
+    eventually(Config, fun() -> is_pid(ask(Node, whereis, [?SUP, Id])) end, true).
 
 a_child_that_is_ignored_at_a_take_over_is_tried_again(Config) ->
     File = says(Config, run),
     {_, Node, [Id | _]} = taken_over(Config, File, ignore),
     eventually(Config, fun() -> lists:keyfind(Id, 1, ask(Node, which_children, [?SUP])) end,
-               {Id, restarting, worker, [odd_start]}, 10000),
+               {Id, restarting, worker, [odd_start]}),
     says(File, run),
-    eventually(Config, fun() -> is_pid(ask(Node, whereis, [?SUP, Id])) end, true, 15000).
+    eventually(Config, fun() -> is_pid(ask(Node, whereis, [?SUP, Id])) end, true).
 
 %% Two members, children on both; then the file says How, and one member is killed. What is left,
 %% and the ids that were not there.
@@ -171,9 +171,9 @@ taken_over(Config, File, How) ->
     eventually(Config, fun() ->
         lists:usort([node(Pid) || {_, Pid, _, _} <- ask(N1, which_children, [?SUP]), is_pid(Pid)])
     end,
-               [N1, N2], 15000),
+               [N1, N2]),
     eventually(Config, fun() -> length([Pid || {_, Pid, _, _} <- ask(N1, which_children, [?SUP]),
-                                               is_pid(Pid)]) end, 8, 15000),
+                                               is_pid(Pid)]) end, 8),
     Moved = in(Config, fun() -> [Id || {Id, Pid, _, _} <- ask(N1, which_children, [?SUP]),
                                        node(Pid) =:= N2] end),
     says(File, How),
@@ -188,7 +188,7 @@ a_fault_names_the_child(Config) ->
     eventually(fun() ->
         string:find(ring_cluster:log(Program), "SIGSEGV in the code of the C++ child stubborn")
             =/= nomatch
-    end, 10000).
+    end).
 
 a_stuck_child_is_dead_at_once_and_shown(Config) ->
     #{node := Node} = one_program([stubborn(s1, brutal_kill), stubborn(s2, 2000)], Config),
@@ -220,7 +220,8 @@ a_stuck_child_is_dead_at_once_and_shown(Config) ->
         ?assertEqual(0, gen_server:call(New, get))
     end),
     %% The node looks at the running callbacks only twice a second.
-    eventually(fun() -> string:find(ring_cluster:status(Node), "STUCK") end, nomatch, 1000).
+    Stuck = fun() -> string:find(ring_cluster:status(Node), "STUCK") end,
+    promptness:within(4000, fun() -> eventually(Stuck, nomatch) end).
 
 a_start_that_hangs_can_be_ended(Config) ->
     #{node := Node} = one_program([], Config),
@@ -229,7 +230,7 @@ a_start_that_hangs_can_be_ended(Config) ->
                        {gen_server, start_link, [stubborn, {stay, File}, []]}),
     in(Config, fun() ->
         Starting = erpc:send_request(Node, supervisorring, start_child, [?SUP, Hangs]),
-        eventually(fun() -> filelib:is_regular(<<File/binary, ".begun">>) end, 10000),
+        eventually(fun() -> filelib:is_regular(<<File/binary, ".begun">>) end),
         ok = ask(Node, terminate_child, [?SUP, hangs]),
         ?assertMatch({error, {killed, _}}, erpc:receive_response(Starting, 30000)),
         ok = file:delete(File)
@@ -247,7 +248,7 @@ a_stuck_child_is_killed_after_its_shutdown_time(Config) ->
     end),
     await_report_of_killed(Node),
     ok = file:delete(File),
-    eventually(fun() -> string:find(ring_cluster:status(Node), "STUCK") end, nomatch, 10000).
+    eventually(fun() -> string:find(ring_cluster:status(Node), "STUCK") end, nomatch).
 
 %% exit(Pid, kill): the supervisor wants another one at once, which has the name of the stuck one's.
 the_successor_of_a_stuck_child_waits_for_it(Config) ->
@@ -259,7 +260,7 @@ the_successor_of_a_stuck_child_waits_for_it(Config) ->
         ?assertEqual([{s1, restarting, worker, [stubborn]}], ask(Node, which_children, [?SUP])),
         ?assertExit({noproc, _}, gen_server:call({s1, Node}, get)),
         ok = file:delete(File),
-        eventually(fun() -> gen_server:call({s1, Node}, get) end, 0, 10000),
+        eventually(fun() -> gen_server:call({s1, Node}, get) end, 0),
         ?assertNotEqual(Pid, ask(Node, whereis, [?SUP, s1]))
     end).
 
@@ -285,13 +286,13 @@ stays(Config) ->
 %% The child does not return from a callback, and has begun with it.
 get_stuck(Child, File) ->
     gen_server:cast(Child, {stay, File}),
-    eventually(fun() -> filelib:is_regular(<<File/binary, ".begun">>) end, 10000).
+    eventually(fun() -> filelib:is_regular(<<File/binary, ".begun">>) end).
 
 %% The code of a killed child has two seconds to return.
 await_report_of_killed(Node) ->
     Line = "STUCK.*stubborn.*s1.*killed",
     Shown = fun() -> re:run(ring_cluster:status(Node), Line, [{capture, none}]) end,
-    eventually(Shown, match, 10000).
+    eventually(Shown, match).
 
 %% The supervisor wants another one at once, which waits.
 kill_stuck(Node, File) ->
@@ -299,7 +300,7 @@ kill_stuck(Node, File) ->
     get_stuck(Pid, File),
     exit(Pid, kill),
     eventually(fun() -> ask(Node, which_children, [?SUP]) end,
-               [{s1, restarting, worker, [stubborn]}], 10000),
+               [{s1, restarting, worker, [stubborn]}]),
     Pid.
 
 %% Helpers

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(FLOATS, [N / 3 || N <- lists:seq(1, 1000)]).
 
@@ -100,7 +100,7 @@ await_encoding(Beam, {Sup, Id} = Key) ->
     eventually(Beam, fun() ->
         [_ | _] = supervisorring:call(Sup, Id, {scale, ?FLOATS, 0}, 30000),
         supervisorring_places:takes_encoded(Key, supervisorring:whereis(Sup, Id))
-    end, true, 10000).
+    end, true).
 
 supervise(Beam, Members) ->
     in(Beam, fun() ->
@@ -120,7 +120,7 @@ c_node(Config, Beam, Sups) ->
     Owns = fun(Sup) ->
         lists:member(Node, [catch supervisorring:find(Sup, Id) || Id <- lists:seq(1, 64)])
     end,
-    eventually(Beam, fun() -> lists:all(Owns, Sups) end, true, 15000),
+    eventually(Beam, fun() -> lists:all(Owns, Sups) end, true),
     CNode.
 
 start(Module, Id) ->

@@ -5,6 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
+-import(eventually, [eventually/2]).
 
 -define(MS, 30000).
 -define(HOSTS, [{beside, "a"}, {c_node, "x"}]).
@@ -292,5 +293,3 @@ in_sandbox(Config, Test) ->
 call(Sup, Id, Request) -> supervisorring:call(Sup, Id, Request, ?MS).
 
 load(Sup, Id) -> map_get(load, supervisorring:explain(Sup, Id)).
-
-eventually(Fun, Expected) -> eventually:eventually(Fun, Expected, ?MS).

@@ -4,7 +4,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(SUP, engines).
 
@@ -17,8 +17,8 @@ ring(Config, Count, Args) ->
     Workers = proplists:get_value(workers, Config),
     {Beam, Holders} = start(proplists:get_value(kind, Config, c_node), Workers, Names, Args),
     Owners = fun() -> lists:usort([catch supervisorring:find(?SUP, Id) || Id <- ids()]) end,
-    eventually(Beam, Owners, lists:map(fun ring_cluster:node_name/1, Names), 15000),
-    [eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0, 15000)
+    eventually(Beam, Owners, lists:map(fun ring_cluster:node_name/1, Names)),
+    [eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0)
      || Name <- Names],
     {Beam, Holders}.
 
@@ -41,7 +41,7 @@ ids() -> lists:seq(1, 64).
 %% Drains the member, and returns when the child runs elsewhere.
 drain(Beam, #{node := Node}, Id) ->
     ok = in(Beam, fun() -> supervisorring:drain([{node, Node}]) end),
-    eventually(Beam, fun() -> (catch node(pid(Id))) =:= Node end, false, 60000).
+    eventually(Beam, fun() -> (catch node(pid(Id))) =:= Node end, false).
 
 %% On a BEAM member
 

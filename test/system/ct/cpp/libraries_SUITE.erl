@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(NAMESAKE, "test/system/ct/workers/namesake_worker.cpp").
 -define(MS, 30000).
@@ -41,8 +41,8 @@ a_class_that_is_registered_twice_is_reported(_Config) ->
     {0, Listed} = ring_cluster:command(["workers" | Libraries]),
 
     ?assert(voters_kit:has(Listed, Report) andalso voters_kit:has(Listed, "hall\t.*second.so")),
-    eventually(fun() -> voters_kit:has(dropin_kit:lines(A), Report) end, true, ?MS),
-    eventually(fun() -> voters_kit:has(ring_cluster:log(CNode), Report) end, true, ?MS).
+    eventually(fun() -> voters_kit:has(dropin_kit:lines(A), Report) end, true),
+    eventually(fun() -> voters_kit:has(ring_cluster:log(CNode), Report) end, true).
 
 cp_over_a_library_does_no_harm(_Config) ->
     Library = copy(hall(), "hall.so"),
@@ -94,7 +94,7 @@ reload_under_load(Names, Env) ->
         io:format("acknowledged writes: ~b~n", [lists:sum(Counts)]),
         ?assertEqual(Pids, [supervisorring:whereis(pool, Id) || Id <- Ids]),
         ?assertEqual(Counts, [Add(0) || Add <- InCpp ++ InErlang]),
-        eventually(fun() -> Run(timed, []) end, 20, ?MS),
+        eventually(fun() -> Run(timed, []) end, 20),
         ?assertEqual(noop, supervisorring_reload:workers()),
         ?assertMatch(#{generation := 1}, supervisorring_port:program()),
         ?assertEqual([], [Text || {error, Text, _} <- log_lines:events()])

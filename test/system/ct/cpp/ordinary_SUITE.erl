@@ -5,7 +5,8 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, in/3, node_name/1]).
--import(scripted_kit, [await_notes/2, eventually/2]).
+-import(scripted_kit, [await_notes/2]).
+-import(eventually, [eventually/2]).
 
 %% It is longer than any timeout of a handoff.
 -define(SLOW_MS, 33000).
@@ -44,7 +45,7 @@ a_worker_uses_its_process_freely(Config) ->
      end) || Sup <- [beam, native]],
     %% The leave makes the BEAM's program write its files again.
     ring_cluster:signal(Node, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(Node, 30000)),
+    ?assertEqual(0, ring_cluster:await_exit(Node)),
     ok = in(Beam, fun() -> application:stop(supervisorring) end),
     ?assertEqual({ok, []}, file:list_dir(Empty)).
 

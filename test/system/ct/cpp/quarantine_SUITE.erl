@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(SUP, workers).
 
@@ -32,7 +32,7 @@ the_crash_line_names_the_child(Config) ->
          %% A child whose calls are quick runs on the node's own thread.
          [ok = call(Beam, How, fine) || _ <- lists:seq(1, Calls)],
          ?assertMatch({exit, {cpp_fault, _}}, call(Beam, How, {logged, How})),
-         ?assertEqual(128 + Number, ring_cluster:await_exit(Node, 5000)),
+         ?assertEqual(128 + Number, ring_cluster:await_exit(Node)),
          Pattern = ["last words\n.*", Signal, " in the code of the C\\+\\+ child faulty_worker ",
                     "\\(class .*Faulty\\), in handle_call, as child ", atom_to_list(How),
                     " of workers"],
@@ -53,7 +53,7 @@ first_start_kills_one(Config, Env, Args) ->
     Nodes = c_nodes(Config, Beam, ["x", "y"], Args),
     ?assertMatch({error, {{quarantined, <<"SIGSEGV in init on ", _/binary>>}, _}},
                  add(Beam, bad, segv)),
-    eventually(fun() -> length(dead(Nodes)) end, 1, 5000),
+    eventually(fun() -> length(dead(Nodes)) end, 1),
     [#{name := Dead}] = dead(Nodes),
     Back = start(Config, Dead, Args),
     server_kit:await_owners(Beam, ?SUP, ["x", "y"]),
@@ -67,9 +67,9 @@ an_established_child_kills_two(Config) ->
     Beam = beam(#{}, []),
     Nodes = c_nodes(Config, Beam, ["x", "y", "z"], []),
     File = quarantine(Config, Beam),
-    eventually(fun() -> length(dead(Nodes)) end, 2, 5000),
+    eventually(fun() -> length(dead(Nodes)) end, 2),
     [#{node := Survivor}] = Nodes -- dead(Nodes),
-    eventually(fun() -> listed(Beam, bad) end, [restarting], 5000),
+    eventually(fun() -> listed(Beam, bad) end, [restarting]),
     ?assertNotEqual(nomatch, string:find(ring_cluster:status(Survivor), "bad: QUARANTINED: SIG")),
     ok = file:delete(File),
     ?assertMatch({0, _}, ring_cluster:command(Survivor, ["restart", "workers", "bad"])),
@@ -78,9 +78,9 @@ an_established_child_kills_two(Config) ->
 a_static_child_kills_one(Config) ->
     Beam = beam(#{}, [{children, [spec(bad, segv)]}]),
     First = start(Config, "x", []),
-    ?assertEqual(139, ring_cluster:await_exit(First, 15000)),
+    ?assertEqual(139, ring_cluster:await_exit(First)),
     Nodes = c_nodes(Config, Beam, ["x", "y"], []),
-    eventually(fun() -> listed(Beam, bad) end, [restarting], 5000),
+    eventually(fun() -> listed(Beam, bad) end, [restarting]),
     ?assertMatch({exit, {quarantined, _}}, call(Beam, bad, fine)),
     ?assertEqual([], dead(Nodes)).
 
@@ -101,17 +101,17 @@ the_disk_tells_what_the_store_has_missed(Config) ->
     First = beam(#{partitions => quorum}, Options),
     [#{node := Name} = Node] = c_nodes(Config, First, ["x"], Args),
     Here = fun() -> maps:get(here, dropin_kit:ask(Name, explain, [?SUP, bad])) end,
-    eventually(First, Here, starting, 5000),
-    eventually(First, fun() -> length(maps:get(voters, supervisorring:status())) end, 2, 5000),
+    eventually(First, Here, starting),
+    eventually(First, fun() -> length(maps:get(voters, supervisorring:status())) end, 2),
     ring_cluster:stop_beam(First),
     ok = file:write_file(Gate, <<>>),
-    ?assertEqual(139, ring_cluster:await_exit(Node, 5000)),
+    ?assertEqual(139, ring_cluster:await_exit(Node)),
     Crash = filename:join(ring_cluster:data_dir("x"), "crash"),
     ?assert(filelib:is_regular(Crash)),
     [ok = file:delete(File) || File <- filelib:wildcard(ring_cluster:data_dir("x") ++ "/*.db*")],
     Beam = beam(#{partitions => quorum}, Options),
     [Back] = c_nodes(Config, Beam, ["x"], Args),
-    eventually(fun() -> filelib:is_regular(Crash) end, false, 10000),
+    eventually(fun() -> filelib:is_regular(Crash) end, false),
     ?assertMatch({exit, {quarantined, _}}, call(Beam, bad, fine)),
     ?assertEqual([], dead([Back])).
 
@@ -122,13 +122,13 @@ an_unblamed_death_quarantines_nobody(Config) ->
     {exit, _} = call(Beam, innocent, kill),
     [begin
          [Node] = c_nodes(Config, Beam, ["x"], []),
-         eventually(fun() -> call(Beam, innocent, fine) end, ok, 10000),
+         eventually(fun() -> call(Beam, innocent, fine) end, ok),
          {exit, timeout} = call(Beam, innocent, {sleep, 10000}, 100),
          ring_cluster:signal(Node, Signal),
-         ring_cluster:await_exit(Node, 5000)
+         ring_cluster:await_exit(Node)
      end || Signal <- ["ABRT", "SEGV"]],
     _ = c_nodes(Config, Beam, ["x"], []),
-    eventually(fun() -> call(Beam, innocent, fine) end, ok, 10000).
+    eventually(fun() -> call(Beam, innocent, fine) end, ok).
 
 operators_act_while_no_member_can_own(Config) ->
     %% A founded cluster would stop altogether with two of its three voters.
@@ -137,9 +137,9 @@ operators_act_while_no_member_can_own(Config) ->
     [{ok, _} = add(Beam, Id, fine) || Id <- [kept, deleted]],
     File = break(Config, Beam),
     eventually(fun() -> [listed(Beam, Id) || Id <- [bad, kept, deleted]] end,
-               [[restarting], [restarting], [restarting]], 15000),
+               [[restarting], [restarting], [restarting]]),
     eventually(fun() -> string:find(ring_cluster:status(Node), "bad: QUARANTINED") =/= nomatch end,
-               true, 15000),
+               true),
     {_, Explained} = ring_cluster:command(Node, ["explain", "workers", "bad"]),
     ?assertNotEqual(nomatch, string:find(Explained, "quarantined")),
     ?assertEqual({error, restarting}, ask(Beam, delete_child, [kept])),
@@ -147,7 +147,7 @@ operators_act_while_no_member_can_own(Config) ->
     ok = file:delete(File),
     ?assertEqual({ok, undefined}, ask(Beam, restart_child, [bad])),
     _ = c_nodes(Config, Beam, ["x"], []),
-    [eventually(fun() -> call(Beam, Id, fine) end, ok, 10000) || Id <- [bad, kept]],
+    [eventually(fun() -> call(Beam, Id, fine) end, ok) || Id <- [bad, kept]],
     ?assertEqual([], listed(Beam, deleted)).
 
 a_c_node_calls_a_child_in_backoff(Config) ->
@@ -156,7 +156,7 @@ a_c_node_calls_a_child_in_backoff(Config) ->
     {ok, _} = add(Beam, bad, fine),
     Args = [?SUP, bad, crash, 500],
     [eventually(Beam, fun() -> catch dropin_kit:ask(Node, call, Args) end,
-                {'EXIT', {exception, {{backoff, bad_row}, {supervisorring, call, Args}}}}, 10000)
+                {'EXIT', {exception, {{backoff, bad_row}, {supervisorring, call, Args}}}})
      || #{node := Node} <- Nodes].
 
 blocked_children_hold_up_nobody(Config) ->
@@ -173,9 +173,9 @@ blocked_children_hold_up_nobody(Config) ->
         #{stuck := All} = erpc:call(Name, supervisorring, status, []),
         lists:sort([Id || #{id := Id, supervisor := ?SUP, callback := <<"handle_call">>} <- All])
     end,
-    eventually(Beam, Stuck, Blocked, 15000),
+    eventually(Beam, Stuck, Blocked),
     eventually(fun() -> string:find(ring_cluster:log(Node), "handle_call, as child 64 of workers")
-                            =/= nomatch end, true, 5000).
+                            =/= nomatch end, true).
 
 %% Helpers
 
@@ -210,7 +210,7 @@ break(Config, Beam) ->
 quarantine(Config, Beam) ->
     File = break(Config, Beam),
     Reason = fun() -> catch element(1, element(2, call(Beam, bad, fine))) end,
-    eventually(Reason, quarantined, 15000),
+    eventually(Reason, quarantined),
     File.
 
 ask(Beam, Function, Args) ->

@@ -6,10 +6,9 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 -import(worker_process_SUITE, [call/3, health/0, spec/2]).
 
--define(MS, 20000).
 -define(DAMAGES, [<<"overrun_stack">>, <<"overrun_whole_stack">>, <<"wild_pointer">>,
                   <<"overrun_heap">>, <<"use_after_free">>, <<"free_twice">>]).
 
@@ -34,7 +33,7 @@ each_damage_fails_one_call_under_load(Config) ->
         under_load(fun() -> [damage(How) || How <- ?DAMAGES ++ ?DAMAGES] end),
         ?assertEqual(12, crashes())
     end),
-    eventually(fun() -> length(dropin_kit:lines(Beam, "(class Damaging)")) end, 12, ?MS).
+    eventually(fun() -> length(dropin_kit:lines(Beam, "(class Damaging)")) end, 12).
 
 %% A C node may already wait for the lock of an overrun heap, which the manual states as a limit.
 each_damage_ends_one_c_node(Config) ->
@@ -45,14 +44,14 @@ each_damage_ends_one_c_node(Config) ->
          server_kit:await_owners(Beam, pool, ["x"]),
          in(Beam, fun() ->
              eventually(fun() -> supervisorring:call(pool, 1, get, [{consistent, true}]) end,
-                        Count, ?MS),
+                        Count),
              ?assert(call(pool, 1, trap)),
              Busy = start_load(),
              damage(How),
              supervisorring:cast(pool, 1, add, [{wait, false}]),
              [exit(Pid, kill) || {Pid, _} <- Busy]
          end),
-         ring_cluster:await_exit(Node, 5000),
+         ring_cluster:await_exit(Node),
          ?assert(voters_kit:has(ring_cluster:log(Node), "in handle_call of the C.. class damaging"))
      end || {Count, How} <- lists:enumerate(0, ?DAMAGES -- [<<"overrun_heap">>])].
 
@@ -122,9 +121,9 @@ a_fault_that_recurs_backs_off(Config) ->
                 Other -> Other
             end
         end,
-        eventually(fun() -> BacksOff(plain, sends_to_itself) end, true, ?MS),
-        eventually(fun() -> names(children_failing, "sends_to_itself") end, true, ?MS),
-        eventually(fun() -> BacksOff(pool, casts_to_itself) end, true, ?MS),
+        eventually(fun() -> BacksOff(plain, sends_to_itself) end, true),
+        eventually(fun() -> names(children_failing, "sends_to_itself") end, true),
+        eventually(fun() -> BacksOff(pool, casts_to_itself) end, true),
         ?assert(names(servers_failing, "casts_to_itself")),
         ?assertEqual(1, call(pool, other, add)),
         ?assertMatch(Count when Count < 35, crashes()),
@@ -133,7 +132,7 @@ a_fault_that_recurs_backs_off(Config) ->
             BacksOff(pool, casts_to_itself) =:= true andalso
                 supervisorring:restart_child(pool, casts_to_itself)
         end,
-        eventually(Restart, {ok, undefined}, ?MS),
+        eventually(Restart, {ok, undefined}),
         ?assertNotEqual(true, BacksOff(pool, casts_to_itself))
     end).
 
@@ -144,7 +143,7 @@ health_names_failing_calls(Config) ->
             timer:sleep(300),
             names(servers_failing, "broken") andalso names(calls_failing, "broken")
         end,
-        eventually(Names, true, ?MS)
+        eventually(Names, true)
     end).
 
 other_code_lifts_a_quarantine(Config) ->
@@ -179,7 +178,7 @@ bad_calls_bury_no_message(Config) ->
             {[Id || Id <- Targets, supervisorring_messages:list(pool, Id - 100) =/= []],
              supervisorring_messages:dead_letters(pool)}
         end,
-        eventually(Outcome, {[], []}, 3 * ?MS),
+        eventually(Outcome, {[], []}),
         ?assertEqual([1, 1, 1], [call(pool, Id, get) || Id <- Targets])
     end).
 
@@ -200,7 +199,7 @@ the_limits_of_a_worker_process(Config) ->
         ?assert(call(pool, 1, may_dump_core)),
 
         ok = call(pool, 1, leak_descriptors),
-        eventually(fun() -> names(low_descriptors, "300") end, true, ?MS)
+        eventually(fun() -> names(low_descriptors, "300") end, true)
     end).
 
 a_leak_ends_the_worker_process(Config) ->
@@ -222,12 +221,12 @@ leak_in_a_container(Config, Folder) ->
         1 = call(pool, 1, add),
         Process = call(pool, 1, os_pid),
         Set("memory.current", 195),
-        eventually(fun() -> names(low_memory, "") end, true, ?MS),
+        eventually(fun() -> names(low_memory, "") end, true),
         ?assertEqual(Process, call(pool, 1, os_pid)),
 
         under_load(fun() ->
             ok = call(pool, 1, {leak, 120}),
-            eventually(fun() -> call(pool, 1, os_pid) =/= Process end, true, ?MS)
+            eventually(fun() -> call(pool, 1, os_pid) =/= Process end, true)
         end),
         ?assertEqual(2, call(pool, 1, add))
     end),

@@ -91,7 +91,7 @@ a_handoff_cancels_an_endless_stream(Config) ->
          end || {How, Id} <- lists:zip(?PRODUCERS, lists:sublist(engine_kit:held_by(Source), 3))]
     end),
     ring_cluster:signal(Source, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(Source, 40000)),
+    ?assertEqual(0, ring_cluster:await_exit(Source)),
     [begin
          ?assertMatch({'EXIT', {handoff, _}}, move_kit:answer(Beam, Consumer)),
          ?assertEqual([kept], in(Beam, fun() -> call(Id, heard) end))

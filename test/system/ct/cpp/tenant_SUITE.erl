@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/4]).
+-import(eventually, [eventually/3]).
 
 -define(SUP, 'Elixir.Tenants').
 -define(IDS, [<<"acme">>, <<"bolt">>, <<"core">>, <<"dune">>, <<"echo">>]).
@@ -37,7 +37,7 @@ databases_move_with_their_data_while_they_are_queried(Config) ->
     Third = c_node("cpp3", ["--join", atom_to_list(Cpp1)], Client, Config),
     await_owners(Client, [Cpp1, Cpp2, Cpp3], ?IDS),
     {0, _} = ring_cluster:command(Cpp3, ["leave"]),
-    ring_cluster:await_exit(Third, 30000),
+    ring_cluster:await_exit(Third),
     await_owners(Client, [Cpp1, Cpp2], ?IDS),
 
     Said = in(Client, fun() ->
@@ -69,7 +69,7 @@ await_owners(Client, Nodes, Existing) ->
         {lists:usort([Owner || {_, Owner} <- Owners]),
          lists:sort([{Id, node(Pid)} || {Id, Pid, _, _} <- supervisorring:which_children(?SUP)])
              =:= [Owner || {Id, _} = Owner <- Owners, lists:member(Id, Existing)]}
-    end, {Nodes, true}, 30000).
+    end, {Nodes, true}).
 
 %% On the client
 

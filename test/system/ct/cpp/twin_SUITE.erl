@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 
 -define(SHOP, 'Elixir.TwinShop').
 -define(MS, 60000).
@@ -121,11 +121,11 @@ check_lists_the_refusals(Config) ->
         ring_cluster:command(node_name("a"), ["check", "--workers", Workers, Sup])
     end,
     on_beam(Config, fun() -> import(checked, good, ?SHOP:valid(1)) end),
-    eventually(fun() -> Check(twins, "checked") end, {0, <<"all 1 states load\n">>}, ?MS),
+    eventually(fun() -> Check(twins, "checked") end, {0, <<"all 1 states load\n">>}),
     on_beam(Config, fun() -> import(checked, bad, element(1, ?SHOP:lossy(0))) end),
     eventually(fun() -> Check(twins, "checked") end,
                {10, <<"bad\towners[0].phone: it would be dropped, since the C++ type lacks it\n"
-                      "ringnode check: 1 of 2 states would be refused\n">>}, ?MS),
+                      "ringnode check: 1 of 2 states would be refused\n">>}),
     ?assertEqual([], on_beam(Config, fun() -> supervisorring:which_children(checked) end)),
     ?assertMatch({8, _}, Check(workers, "checked")),
     ?assertMatch({1, _}, Check(twins, "absent")),
@@ -136,7 +136,7 @@ check_lists_the_refusals(Config) ->
     end),
     eventually(fun() -> Check(twins, "visitors") end,
                {10, <<"checked\texpected an integer, got text\n"
-                      "ringnode check: 1 of 1 states would be refused\n">>}, ?MS),
+                      "ringnode check: 1 of 1 states would be refused\n">>}),
     ok = on_beam(Config, fun() -> supervisorring:remove_child(visitors, checked) end).
 
 %% Setup
@@ -174,11 +174,11 @@ a_setup_finishes_in_a_handoff(Config) ->
     end),
     c_node("y", [Sup || {Sup, _} <- ?NATIVE], Config),
     [server_kit:await_owners(proplists:get_value(beam, Config), Sup, ["x", "y"]) || Sup <- Sups],
-    eventually(fun() -> element(1, ring_cluster:command(node_name("x"), ["drain"])) end, 0, ?MS),
+    eventually(fun() -> element(1, ring_cluster:command(node_name("x"), ["drain"])) end, 0),
     on_beam(Config, fun() ->
         [begin
              eventually(fun() -> catch node(supervisorring:whereis(Sup, moving)) end,
-                        node_name("y"), ?MS),
+                        node_name("y")),
              ?assertEqual(202, call(Sup, moving, {add, 1}))
          end || Sup <- Sups]
     end).
@@ -212,7 +212,7 @@ a_client_speaks_tls(Config) ->
     server_kit:supervise(Beam, [{name, tallies}, {members, beam}, {on_demand, tally_server}]),
     server_kit:supervise(Beam, [{name, native}, {members, native}, {on_demand, native_tally}]),
     server_kit:c_node("z", ["b"], [native], ["--tls", File], Config),
-    eventually:eventually(Beam, fun() -> catch call(native, 0, get) end, 0, ?MS),
+    eventually:eventually(Beam, fun() -> catch call(native, 0, get) end, 0),
     [run_client(Member, Sup, [File, "--gtest_filter=*Key*:*Coroutine*"])
      || {Member, Sup} <- [{"b", tallies}, {"z", native}]].
 
@@ -223,7 +223,7 @@ run_client(Member, Sup, More) ->
     Program = filename:join([ring_cluster:root(), Build, "test/client_tests"]),
     Args = [atom_to_list(node_name(Member)), atom_to_list(Sup), ring_cluster:cookie_file()],
     Run = ring_cluster:run("client", Program, Args ++ More),
-    Status = ring_cluster:await_exit(Run, 2 * ?MS),
+    Status = ring_cluster:await_exit(Run),
     ?assertEqual(0, Status, ring_cluster:log(Run)).
 
 c_node(Name, Sups, Config) ->

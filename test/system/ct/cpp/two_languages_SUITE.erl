@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(DS, 'Elixir.DistributedSupervisor').
 -define(LISTENER, recording_listener).
@@ -50,7 +50,7 @@ a_c_node_owns_children_of_a_distributed_supervisor(Config) ->
         ?assertEqual([], ?DS:local_children(?SUP)),
         ?assertEqual(1, gen_server:call(?DS:via_name(?SUP, Id), add)),
         ?assertEqual({ok, add}, {?DS:cast(?SUP, Id, add), ?DS:send(?SUP, Id, add)}),
-        eventually(fun() -> ?DS:call(?SUP, Id, get) end, 3, ?SETTLE_MS),
+        eventually(fun() -> ?DS:call(?SUP, Id, get) end, 3),
         ?assertEqual(ok, ?DS:terminate_child(?SUP, Pid)),
         ?assertEqual({error, not_found}, ?DS:terminate_child(?SUP, Pid)),
         ?assertEqual({undefined, nil}, {?DS:whereis(?SUP, Id), ?DS:whois(?SUP, Pid)}),
@@ -97,7 +97,7 @@ listeners_hear_of_cpp_children_beside_their_beam(Config) ->
 start_named(Id) -> ?DS:start_child(?SUP, {?MODULE, [{name, Id}]}).
 
 await_told(Beam, Callback, Events) ->
-    eventually(Beam, fun() -> ?LISTENER:told(?SUP, Callback) end, Events, ?SETTLE_MS).
+    eventually(Beam, fun() -> ?LISTENER:told(?SUP, Callback) end, Events).
 
 %% supervisorring
 
@@ -130,7 +130,7 @@ exec_fails_health_and_outlives_its_c_node(Config) ->
             [string:find(Text, "no_beam") =/= nomatch
              || #{cause := calls_failing, detail := Text} <- All]
         end,
-        eventually(Problems, [true], 3 * ?SETTLE_MS),
+        eventually(Problems, [true]),
 
         ring_cluster:freeze(integer_to_list(OsPid)),
         Open = shortcut_kit:async(Exec),
@@ -214,9 +214,9 @@ a_checkpoint_moves_without_migrate(_Config) ->
     {ok, _} = in(Beam, fun() -> supervisorring:start_child(?SUP, {?MODULE, [{id, Id}]}) end),
     [[1] = call(Beam, [Id], Request) || Request <- [add, checkpoint]],
 
-    eventually(Other, fun() -> supervisorring:drain([]) end, ok, ?SETTLE_MS),
+    eventually(Other, fun() -> supervisorring:drain([]) end, ok),
     Notice = "they keep only what they have saved in a checkpoint",
-    eventually(fun() -> length(dropin_kit:lines(Other, Notice)) end, 1, ?SETTLE_MS),
+    eventually(fun() -> length(dropin_kit:lines(Other, Notice)) end, 1),
     ?assertEqual([1], call(Beam, [Id], get)).
 
 %% Only a C++ child can tell that it has no state.
@@ -230,11 +230,10 @@ there_and_back(Beam, #{node := Node}) ->
     [1, 1] = call(Beam, [Counted, Saved], add),
     [1] = call(Beam, [Saved], checkpoint),
     [begin
-         eventually(Beam, fun() -> supervisorring:Move([{node, Node}]) end, ok, ?SETTLE_MS),
-         eventually(fun() -> lists:usort(call(Beam, Ids, language)) end, [Language], ?SETTLE_MS),
+         eventually(Beam, fun() -> supervisorring:Move([{node, Node}]) end, ok),
+         eventually(fun() -> lists:usort(call(Beam, Ids, language)) end, [Language]),
          ?assertEqual([0, 0, 1], call(Beam, Ids, get)),
-         eventually(fun() -> reported(Beam, Ids) end, {Dropped, Dropped, length(Dropped)},
-                    ?SETTLE_MS)
+         eventually(fun() -> reported(Beam, Ids) end, {Dropped, Dropped, length(Dropped)})
      end || {Move, Language, Dropped} <- [{drain, erlang, [Counted]},
                                           {undrain, cpp, [Counted, Counted, Stateless]}]].
 
@@ -263,12 +262,12 @@ c_node(Config, #{node := Member}) ->
         ring_cluster:start_ringnode("cpp", ["--join", atom_to_list(Member),
                                             "--workers", proplists:get_value(workers, Config),
                                             "--supervisor", atom_to_list(?SUP)]),
-    eventually(fun() -> element(1, ring_cluster:command(Node, ["ready"])) end, 0, ?SETTLE_MS),
+    eventually(fun() -> element(1, ring_cluster:command(Node, ["ready"])) end, 0),
     Program.
 
 ids_of(Node, Beam) ->
     Owned = fun() -> [Id || Id <- lists:seq(1, 40), supervisorring:find(?SUP, Id) =:= Node] end,
-    eventually(Beam, fun() -> Owned() =/= [] end, true, ?SETTLE_MS),
+    eventually(Beam, fun() -> Owned() =/= [] end, true),
     in(Beam, Owned).
 
 call(Beam, Ids, Request) ->

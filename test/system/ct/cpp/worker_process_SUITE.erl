@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(MS, 15000).
 
@@ -50,7 +50,7 @@ a_faulting_call_fails_once_and_its_id_goes_on(Config) ->
         ?assertMatch(#{generation := 1}, supervisorring_port:program())
     end),
 
-    eventually(fun() -> length(dropin_kit:lines(Beam, "the worker process ends")) end, 7, ?MS),
+    eventually(fun() -> length(dropin_kit:lines(Beam, "the worker process ends")) end, 7),
     [?assert(voters_kit:has(dropin_kit:lines(Beam, Handler),
                             "class Deadly.*Stack: .*read_header.* at deadly_worker.cpp:"))
      || Handler <- ["Handler: segfault", "Handler: offloaded"]],
@@ -67,7 +67,7 @@ a_faulting_call_on_a_c_node_is_not_retried(Config) ->
          server_kit:await_owners(Beam, pool, ["x"]),
          ?assertEqual(Count, in(Beam, fun() -> call(pool, 1, add) end)),
          ?assertMatch({exit, {cpp_fault, _}}, in(Beam, fun() -> call(pool, 1, Request) end)),
-         ?assertEqual(139, ring_cluster:await_exit(Node, 5000)),
+         ?assertEqual(139, ring_cluster:await_exit(Node)),
          ?assert(voters_kit:has(ring_cluster:log(Node), "own_process has no effect on a C node"))
      end || {Count, Request} <- lists:enumerate([segfault, offloaded, segfault])].
 
@@ -91,13 +91,13 @@ a_death_without_a_culprit_is_retried_twice(Config) ->
     Beam = member(Config),
     ?assertMatch({exit, {cpp_fault, _}}, in(Beam, fun() -> call(pool, 1, own_thread) end)),
     ?assertEqual(1, in(Beam, fun() -> call(pool, 1, add) end)),
-    eventually(fun() -> length(dropin_kit:lines(Beam, "no callback is to blame")) end, 3, ?MS),
+    eventually(fun() -> length(dropin_kit:lines(Beam, "no callback is to blame")) end, 3),
     ?assert(voters_kit:has(dropin_kit:lines(Beam, "outside of any callback"), "read_header")).
 
 a_server_that_calls_the_culprit_gives_up(Config) ->
     Beam = member(Config),
     ?assertMatch({exit, {cpp_fault, _}}, in(Beam, fun() -> call(pool, 1, {call_segfault, 2}) end)),
-    eventually(fun() -> length(dropin_kit:lines(Beam, "the worker process ends")) end, 3, ?MS).
+    eventually(fun() -> length(dropin_kit:lines(Beam, "the worker process ends")) end, 3).
 
 poison_messages_become_dead_letters(Config) ->
     Beam = member(Config),
@@ -105,8 +105,8 @@ poison_messages_become_dead_letters(Config) ->
     in(Beam, fun() ->
         [begin
              ok = call(pool, sender, {tell_segfault, target}),
-             eventually(Letters, Count, ?MS),
-             eventually(fun() -> supervisorring_messages:list(pool, sender) end, [], ?MS)
+             eventually(Letters, Count),
+             eventually(fun() -> supervisorring_messages:list(pool, sender) end, [])
          end || Count <- [1, 2]],
         ?assertEqual(3, call(pool, target, add))
     end),
@@ -118,7 +118,7 @@ an_activation_without_a_culprit_is_quarantined(Config) ->
     in(member(Config), fun() ->
         ?assertMatch({exit, {cpp_fault, _}}, call(pool, unblamed_in_setup, add)),
         ok = call(pool, sender, {tell_add, unblamed_in_setup}),
-        eventually(fun has_quarantine/0, true, ?MS),
+        eventually(fun has_quarantine/0, true),
         ?assertMatch({exit, {quarantined, _}}, call(pool, unblamed_in_setup, add)),
         ?assertEqual(1, call(pool, other, add))
     end).
@@ -146,10 +146,10 @@ a_runaway_among_servers_is_ended(Config) ->
         spin(pool, 1),
         Advises = fun() -> [true || #{command := Command} <- maps:get(problems, health()),
                                     string:find(Command, " terminate ") =/= nomatch] end,
-        eventually(Advises, [true], ?MS),
+        eventually(Advises, [true]),
         ?assertEqual(ok, 'Elixir.Supervisorring':remove_child(pool, 1)),
 
-        eventually(fun() -> is_gone(Before) end, true, ?MS),
+        eventually(fun() -> is_gone(Before) end, true),
         ?assertEqual([1, 2], [call(pool, Id, add) || Id <- [1, bystander]]),
         ?assertMatch(#{stuck := []}, supervisorring:status())
     end).
@@ -168,7 +168,7 @@ a_runaway_beside_a_plain_child_is_named(Config) ->
         #{problems := [#{cause := stuck, command := Command}]} = health(),
         ?assertEqual(OsPid, call(plain, bystander, os_pid)),
         "" = os:cmd(binary_to_list(Command)),
-        eventually(fun() -> maps:get(stuck, supervisorring:status()) end, [], ?MS),
+        eventually(fun() -> maps:get(stuck, supervisorring:status()) end, []),
         ?assertMatch({ok, _}, supervisorring:restart_child(plain, 1)),
         ?assertNotEqual(OsPid, call(plain, bystander, os_pid))
     end).
@@ -216,7 +216,7 @@ a_class_is_missed_after_a_slow_load(Config) ->
 
     in(Beam, fun() ->
         Causes = fun() -> [Cause || #{cause := Cause} <- maps:get(problems, health())] end,
-        eventually(Causes, [missing_code], ?MS)
+        eventually(Causes, [missing_code])
     end).
 
 %% That is what a breakpoint does. A silent port program is replaced after a second.
@@ -227,7 +227,7 @@ a_stopped_worker_process_stops_no_member(Config) ->
         OsPid = call(pool, 1, os_pid),
         "" = os:cmd("kill -STOP " ++ integer_to_list(OsPid)),
         %% The other threads run on until one of them has been scheduled to take the signal.
-        eventually(fun() -> hd(os:cmd("ps -o stat= -p " ++ integer_to_list(OsPid))) end, $T, ?MS),
+        eventually(fun() -> hd(os:cmd("ps -o stat= -p " ++ integer_to_list(OsPid))) end, $T),
         ?assertEqual({exit, timeout}, call(pool, 1, os_pid, 2000)),
         ?assertEqual(1, call(in_erlang, {in_erlang, 1}, {run, [{add, 1}]})),
 
@@ -240,7 +240,7 @@ the_worker_process_ends_with_the_port_program(Config) ->
     in(member(Config), fun() ->
         OsPid = call(pool, 1, os_pid),
         "" = os:cmd("kill -KILL " ++ ring_cluster:program_pid()),
-        eventually(fun() -> is_gone(OsPid) end, true, ?MS),
+        eventually(fun() -> is_gone(OsPid) end, true),
         Successor = call(pool, 1, os_pid),
         ?assertEqual([Successor], os_pids()),
 
@@ -258,15 +258,15 @@ requests_to_a_starting_child_are_kept(Config) ->
         {ok, First} = supervisorring:start_child(plain, spec(1, deadly)),
         erlang:suspend_process(whereis(plain)),
         gen_server:cast(First, segfault),
-        eventually(Instance, starting, ?MS),
+        eventually(Instance, starting),
 
         %% The port program does not hear of the proxy until the requests have been sent.
         erlang:suspend_process(whereis(supervisorring_port)),
         erlang:resume_process(whereis(plain)),
-        eventually(fun() -> is_pid(Instance()) end, true, ?MS),
+        eventually(fun() -> is_pid(Instance()) end, true),
         Call = gen_server:send_request(Instance(), add),
         [gen_server:cast(Instance(), add) || _ <- lists:seq(1, 3000)],
-        eventually(fun() -> process_info(Instance(), status) end, {status, waiting}, ?MS),
+        eventually(fun() -> process_info(Instance(), status) end, {status, waiting}),
         erlang:resume_process(whereis(supervisorring_port)),
 
         ?assertEqual({reply, 1}, gen_server:receive_response(Call, ?MS)),
@@ -294,7 +294,7 @@ spin(Sup, Id) ->
     {ok, Folder} = file:get_cwd(),
     Begun = filename:join(Folder, <<"spin_", (atom_to_binary(Sup))/binary>>),
     supervisorring:cast(Sup, Id, {spin, Begun}),
-    eventually(fun() -> file:delete(Begun) end, ok, ?MS).
+    eventually(fun() -> file:delete(Begun) end, ok).
 
 health() -> maps:get(health, supervisorring:status()).
 

@@ -8,7 +8,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
 -define(SUP, move_sup).
 -define(IDS, move_child:ids(40)).
@@ -61,9 +61,9 @@ nothing_is_lost_when_a_c_node_gives_its_children_to_beams(_Config) ->
     Nodes = [Cpp | [Node || #{node := Node} <- Members]],
     There = fun() -> in(One, fun() -> length(ring_view:running(Sup, [Cpp])) end) end,
     Settled = fun() ->
-        eventually(One, fun() -> ring_view:misplaced(Sup, my_sup:ids(), Nodes) end, {[], []}, 30000)
+        eventually(One, fun() -> ring_view:misplaced(Sup, my_sup:ids(), Nodes) end, {[], []})
     end,
-    eventually(fun() -> There() > 0 end, 30000),
+    eventually(fun() -> There() > 0 end),
     Settled(),
     Client = client(Members),
     Expected = lists:foldl(fun(_Round, Before) ->
@@ -73,7 +73,7 @@ nothing_is_lost_when_a_c_node_gives_its_children_to_beams(_Config) ->
         end)} || Node <- [Client | Members]],
         timer:sleep(200),
         ?assertEqual(ok, in(One, fun() -> supervisorring:drain([{node, Cpp}]) end)),
-        eventually(There, 0, 30000),
+        eventually(There, 0),
         timer:sleep(200),
         Said = [in(Node, fun() -> move_child:stop_load(Pids) end) || {Node, Pids} <- Loads],
         {Done, _, Failed} = move_child:sum([{Before, #{}, []} | Said]),
@@ -118,9 +118,9 @@ no_call_fails_while_children_in_cpp_move(_Config) ->
     end,
     [begin
          #{node := Second} = Program = ring_cluster:start_ringnode("call2", Args),
-         eventually(Client, Nodes, lists:sort([First, Second]), 20000),
+         eventually(Client, Nodes, lists:sort([First, Second])),
          {0, _} = ring_cluster:command(Second, ["leave"]),
-         ring_cluster:await_exit(Program, 20000)
+         ring_cluster:await_exit(Program)
      end || _ <- [1, 2, 3]],
     {Counts, _, Failed} = in(Client, fun() -> move_child:stop_load(Callers) end),
     ct:pal("answered: ~p", [Counts]),
@@ -134,7 +134,7 @@ client_of_cpp() ->
     Sup = my_sup:arguments(Dev),
     _ = ring_cluster:start_ringnode("call1", Sup),
     eventually(Client, fun() -> maps:values(counts(?COUNTERS, my_sup:ids())) end,
-               [0 || _ <- my_sup:ids()], 30000),
+               [0 || _ <- my_sup:ids()]),
     {Client, First, ["--join", atom_to_list(First) | Sup]}.
 
 %% By pid: a copy that has gone is looked for again; a call that was taken by a copy that goes is
@@ -172,7 +172,7 @@ join_and_leave([#{node := First} | _] = Members, Until, Moved) ->
         false ->
             file:del_dir_r(ring_cluster:data_dir("moves3")),
             Third = ring_cluster:start_dropin("moves3", #{join => [First]}),
-            eventually(Third, fun ring_cluster:is_ready/0, true, 10000),
+            eventually(Third, fun ring_cluster:is_ready/0, true),
             {ok, _} = in(Third, fun() -> move_child:start(?SUP, ?IDS) end),
             dropin_kit:await_up([Third | Members]),
             await_each_once([Third | Members]),
@@ -185,4 +185,4 @@ join_and_leave([#{node := First} | _] = Members, Until, Moved) ->
 
 await_each_once([Asked | _] = Members) ->
     Nodes = [Node || #{node := Node} <- Members],
-    eventually(Asked, fun() -> ring_view:misplaced(?SUP, ?IDS, Nodes) end, {[], []}, 30000).
+    eventually(Asked, fun() -> ring_view:misplaced(?SUP, ?IDS, Nodes) end, {[], []}).

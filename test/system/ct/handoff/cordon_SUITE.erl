@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(OLD, lists:seq(1, 30)).
 -define(NEW, lists:seq(31, 60)).
@@ -23,20 +23,20 @@ a_c_node_keeps_its_children(_Config) ->
     [#{node := First} = A, _] = ring(),
     #{node := Node} = ring_cluster:start_ringnode("cpp", ["--join", atom_to_list(First),
                                                           "--supervisor", "counters"]),
-    eventually(A, fun() -> length(supervisorring_ring:up()) end, 3, 10000),
+    eventually(A, fun() -> length(supervisorring_ring:up()) end, 3),
     [in(Beam, fun() -> dropin_kit:define(counter, "start_link(O) -> count_child:start_link(O).")
               end) || Beam <- get(beams)],
     keeps_its_children(A, Node, fun(Id) -> {counter, [{id, Id}]} end).
 
 keeps_its_children(A, Node, Spec) ->
     start(A, [Spec(Id) || Id <- ?OLD]),
-    eventually(A, fun misplaced/0, [], 10000),
+    eventually(A, fun misplaced/0, []),
     [{Kept, _}, {Other, _} | _] = Held = held_by(A, Node),
     ?assertMatch({0, _}, ring_cluster:command(Node, ["cordon"])),
     eventually(A, fun() -> maps:with([cordoned, drained], supervisorring:status()) end,
-               #{cordoned => [Node], drained => []}, 5000),
+               #{cordoned => [Node], drained => []}),
     eventually(A, fun() -> [Id || Id <- ?NEW, supervisorring:find(counters, Id) =:= Node] end,
-               [], 5000),
+               []),
     start(A, [Spec(Id) || Id <- ?NEW]),
     ?assertEqual(Held, held_by(A, Node)),
     ?assertEqual([], in(A, fun misplaced/0)),
@@ -50,7 +50,7 @@ keeps_its_children(A, Node, Spec) ->
     end),
     Before = lists:keydelete(Other, 1, Held),
     ?assertMatch({0, _}, ring_cluster:command(Node, ["uncordon"])),
-    eventually(fun() -> length(held_by(A, Node)) > length(Before) end, true, 10000),
+    eventually(fun() -> length(held_by(A, Node)) > length(Before) end, true),
     ?assertEqual([], Before -- held_by(A, Node)).
 
 a_drain_or_a_leave_hands_them_off(_Config) ->
@@ -58,11 +58,11 @@ a_drain_or_a_leave_hands_them_off(_Config) ->
     start(A, [count_child:spec(Id) || Id <- ?OLD]),
     in(A, fun() -> [supervisorring:call(counters, Id, {add, Id}) || Id <- ?OLD] end),
     [begin
-         eventually(fun() -> held_by(A, Node) =/= [] end, true, 10000),
+         eventually(fun() -> held_by(A, Node) =/= [] end, true),
          ok = in(B, fun supervisorring:cordon/0),
-         eventually(A, fun() -> maps:get(cordoned, supervisorring:status()) end, [Node], 5000),
+         eventually(A, fun() -> maps:get(cordoned, supervisorring:status()) end, [Node]),
          ok = in(B, Empty),
-         eventually(fun() -> held_by(A, Node) end, [], 10000),
+         eventually(fun() -> held_by(A, Node) end, []),
          catch in(B, fun supervisorring:uncordon/0)
      end || Empty <- [fun supervisorring:drain/0, fun supervisorring:leave/0]],
     ?assertEqual(?OLD, in(A, fun() -> [supervisorring:call(counters, Id, get) || Id <- ?OLD] end)).

@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/3, node_name/1]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 -import(server_kit, [await/1, spawn_callers/2]).
 
 -define(MS, 30000).
@@ -83,7 +83,7 @@ a_short_leave_has_time_for_the_handoffs(Config) ->
     Ids = on(Config, 2, fun(Ids) -> defer(Ids, fun(Id) -> catch call(Id, defer) end), Ids end),
     X = proplists:get_value(x, Config),
     ring_cluster:signal(X, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(X, ?MS)),
+    ?assertEqual(0, ring_cluster:await_exit(X)),
     ?assertNotEqual(nomatch, string:find(ring_cluster:log(X), "with deferred replies open")),
     in(proplists:get_value(a, Config), fun() ->
         ok = erpc:call(node_name("b"), supervisorring, leave, [[{timeout_ms, 6000}]]),
@@ -107,7 +107,7 @@ new_id(Sup, Owner) ->
 
 defer(Ids, Caller) ->
     Callers = spawn_callers(length(Ids), fun(N) -> Caller(lists:nth(N, Ids)) end),
-    [eventually(fun() -> call(Id, {run, []}) > 0 end, true, ?MS) || Id <- Ids],
+    [eventually(fun() -> call(Id, {run, []}) > 0 end, true) || Id <- Ids],
     Callers.
 
 sources() -> [node_name("b"), node_name("x")].
@@ -119,9 +119,9 @@ await_waiting(Ids) ->
          {_, Name, _} = lists:keyfind(Sup, 1, ?SUPS),
          #{doing := Doing} = erpc:call(node_name(Name), supervisorring, explain, [Sup, Id]),
          string:prefix(Doing, "waiting for its deferred replies") =/= nomatch
-     end, true, ?MS) || {Sup, _} = Id <- Ids].
+     end, true) || {Sup, _} = Id <- Ids].
 
-await_moved(Ids) -> [eventually(fun() -> has_moved(Id) end, true, ?MS) || Id <- Ids].
+await_moved(Ids) -> [eventually(fun() -> has_moved(Id) end, true) || Id <- Ids].
 
 has_moved({Sup, _} = Id) ->
     Pid = supervisorring:whereis(Sup, Id),

@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
 -define(SUP, handoff_sup).
 -define(IDS, lists:seq(1, 40)).
@@ -84,7 +84,7 @@ a_leave_that_loses_state_says_so(_Config) ->
                  Text = io_lib:format("state dropped: child ~b of handoff_sup: ", [Id]),
                  dropin_kit:lines(B, Text) =/= []
              end,
-    eventually(fun() -> lists:filter(Warned, ?IDS) end, Lost, 5000).
+    eventually(fun() -> lists:filter(Warned, ?IDS) end, Lost).
 
 checkpoints_are_read_after_the_last_update(_Config) ->
     [A, B] = ring(["a", "b"], checkpoints, []),
@@ -113,18 +113,18 @@ only_otp_processes_are_suspended_whatever_they_are_doing(_Config) ->
         Mailbox = fun(Pid) -> [element(1, M) || M <- element(2, process_info(Pid, messages))] end,
         Plain = proc_lib:spawn(gen_server, call, [Server, get, infinity]),
         eventually(fun() -> process_info(Server, current_function) end,
-                   {current_function, {?MODULE, deep, 1}}, 5000),
-        eventually(fun() -> Mailbox(Server) end, ['$gen_call'], 5000),
+                   {current_function, {?MODULE, deep, 1}}),
+        eventually(fun() -> Mailbox(Server) end, ['$gen_call']),
         Suspend = fun(Pid) ->
                       Guard = supervisorring_transfer:start({?SUP, 0}, Pid),
                       supervisorring_transfer:suspend(Guard, none, 60000),
                       Guard
                   end,
         Suspend(Server),
-        eventually(fun() -> Mailbox(Server) end, ['$gen_call', system], 5000),
+        eventually(fun() -> Mailbox(Server) end, ['$gen_call', system]),
         Guard = Suspend(Plain),
         supervisorring_transfer:resume(Guard),
-        eventually(fun() -> is_process_alive(Guard) end, false, 5000),
+        eventually(fun() -> is_process_alive(Guard) end, false),
         ?assertEqual([], Mailbox(Plain))
     end).
 
@@ -164,7 +164,7 @@ a_child_without_migrate_stops_first(Config) ->
                          supervisorring:call(?SUP, Id, increment)}
          || Id <- ?IDS, Spec <- [handoff_child:spec(Id, Way)]]
     end),
-    eventually(fun() -> length(lists:usort([node(Pid) || {_, Pid} <- children(A)])) end, 2, 15000),
+    eventually(fun() -> length(lists:usort([node(Pid) || {_, Pid} <- children(A)])) end, 2),
     Call = fun(Id) -> supervisorring:call(?SUP, Id, increment, 15000), 1 end,
     assert_counts(A, while_draining(A, B, Call)).
 
@@ -205,7 +205,7 @@ stop_first_reports_a_killed_instance(Config) ->
     ok = in(B, fun supervisorring:drain/0),
     await_all_on(A),
     eventually(fun() -> length(dropin_kit:lines(B, "did not terminate in order: killed")) end,
-               length(Moved), 5000).
+               length(Moved)).
 
 %% The second member is in the ring, and has not started the supervisor yet.
 a_member_that_boots_fails_no_start(_Config) ->
@@ -222,8 +222,8 @@ ring(Names, Way, Options) ->
     [run(Member, Options) || Member <- Members],
     add_children(First, Way),
     Nodes = lists:sort([Node || #{node := Node} <- Members]),
-    eventually(fun() -> lists:usort([node(Pid) || {_, Pid} <- children(First)]) end, Nodes, 15000),
-    [eventually(fun() -> move_kit:moving(Member) end, 0, 15000) || Member <- Members],
+    eventually(fun() -> lists:usort([node(Pid) || {_, Pid} <- children(First)]) end, Nodes),
+    [eventually(fun() -> move_kit:moving(Member) end, 0) || Member <- Members],
     Members.
 
 run(Member, Options) -> server_kit:supervise(Member, [{name, ?SUP} | Options]).
@@ -254,7 +254,7 @@ children(Member) ->
 
 await_all_on(#{node := Node} = Member) ->
     eventually(fun() -> [{Id, node(Pid)} || {Id, Pid} <- children(Member)] end,
-               [{Id, Node} || Id <- ?IDS], 40000).
+               [{Id, Node} || Id <- ?IDS]).
 
 await_failure(Source, Reason) -> move_kit:await_pending(Source, ?IDS, Reason).
 

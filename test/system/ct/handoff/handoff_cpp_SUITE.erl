@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
 -define(SUP, workers).
 -define(IDS, lists:seq(1, 64)).
@@ -30,7 +30,7 @@ a_deferred_reply_is_awaited(Config) ->
     Job = in(Beam, fun() ->
         move_kit:spawn_answering(fun() -> supervisorring:call(?SUP, Id, {job, Witness, 2500}) end)
     end),
-    eventually(fun() -> seen(Beam, Witness) end, [began], 5000),
+    eventually(fun() -> seen(Beam, Witness) end, [began]),
     ?assertEqual(0, stop(Source)),
     ?assertEqual(1, move_kit:answer(Beam, Job)),
     ?assertEqual([1], call(Beam, [Id], get)),
@@ -41,10 +41,9 @@ a_forwarded_call_that_ends_the_child_runs_once(Config) ->
     {Beam, #{node := Source}, [Id | _]} = ring(Config, "target"),
     [OfJob, OfExit] = [witness(Beam), witness(Beam)],
     in(Beam, fun() -> spawn(supervisorring, call, [?SUP, Id, {job, OfJob, 2500}]) end),
-    eventually(fun() -> seen(Beam, OfJob) end, [began], 5000),
+    eventually(fun() -> seen(Beam, OfJob) end, [began]),
     ok = in(Beam, fun() -> supervisorring:drain([{node, Source}]) end),
-    eventually(Beam, fun() -> is_tuple(catch supervisorring:call(?SUP, Id, get, 100)) end, true,
-               2000),
+    eventually(Beam, fun() -> is_tuple(catch supervisorring:call(?SUP, Id, get, 100)) end, true),
     Exit = {exit, OfExit, noproc},
     ?assertMatch({'EXIT', _}, in(Beam, fun() -> catch supervisorring:call(?SUP, Id, Exit) end)),
     ?assertEqual([began], seen(Beam, OfExit)).
@@ -61,7 +60,7 @@ casts_by_id_are_not_lost(Config) ->
         [begin Caster ! {sent, self()}, receive {Caster, Count} -> Count end end
          || Caster <- Casters]
     end),
-    eventually(fun() -> call(Beam, Held, get) end, Sent, 5000).
+    eventually(fun() -> call(Beam, Held, get) end, Sent).
 
 cast_until_asked(Id, Count) ->
     receive
@@ -85,7 +84,7 @@ terminate_knows_of_the_handoff(Config) ->
     _ = call(Beam, [Moved, Ended], {tell_end, Witness}),
     ok = in(Beam, fun() -> supervisorring:terminate_child(?SUP, Ended) end),
     ?assertEqual(0, stop(Source)),
-    eventually(fun() -> seen(Beam, Witness) end, [{handoff, false}, {handoff, true}], 5000).
+    eventually(fun() -> seen(Beam, Witness) end, [{handoff, false}, {handoff, true}]).
 
 a_failed_handoff_shows_in_the_exit_status(Config) ->
     {_Beam, Source, Held} = ring(Config, "broken", ["--leave-timeout", "2s"]),
@@ -96,11 +95,11 @@ a_failed_handoff_shows_in_the_exit_status(Config) ->
 a_leaver_that_was_paused_reports_what_it_drops(Config) ->
     {_Beam, Source, Held} = ring(Config, "broken", ["--leave-timeout", "2s"]),
     ring_cluster:signal(Source, "TERM"),
-    eventually(fun() -> string:find(ring_cluster:log(Source), "no state") =/= nomatch end, 5000),
+    eventually(fun() -> string:find(ring_cluster:log(Source), "no state") =/= nomatch end),
     ring_cluster:signal(Source, "STOP"),
     timer:sleep(7500),
     ring_cluster:signal(Source, "CONT"),
-    _ = ring_cluster:await_exit(Source, 40000),
+    _ = ring_cluster:await_exit(Source),
     ?assertEqual(length(Held), dropped(Source)).
 
 the_last_member_exits_with_zero(Config) ->
@@ -145,7 +144,7 @@ call(Beam, Ids, Request) ->
 
 stop(Program) ->
     ring_cluster:signal(Program, "TERM"),
-    ring_cluster:await_exit(Program, 40000).
+    ring_cluster:await_exit(Program).
 
 dropped(Program) -> length(binary:matches(ring_cluster:log(Program), <<"state dropped: child">>)).
 

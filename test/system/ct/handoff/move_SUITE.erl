@@ -11,7 +11,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 -import(move_kit, [source/1, target/2, run/1, fault/2, crash/1, number/1, begin_move/3,
                    begin_migrate/1, go/2, call_in_background/2, call_in_background/3,
                    spawn_answering/1, answer/2, moving_to/2, would_move/2, running/2, where/1,
@@ -51,7 +51,7 @@ the_start_fails(Config) ->
 %% Calls go on meanwhile; a target that has hung for good and ends changes nothing.
 the_start_never_answers(Config) ->
     {Source, Target, Moving} = begin_move(Config, target, start_hangs),
-    eventually(fun() -> moving(Source) > 0 end, 5000),
+    eventually(fun() -> moving(Source) > 0 end),
     ?assertEqual([Id || Id <- Moving], in(Source, fun() ->
         [Id || Id <- Moving, supervisorring:call(?SUP, Id, increment, 1000) > 0]
     end)),
@@ -61,7 +61,7 @@ the_start_never_answers(Config) ->
 
 the_target_dies_before_its_start_answers(Config) ->
     {Source, Target, _Moving} = begin_move(Config, target, start_hangs),
-    eventually(fun() -> moving(Source) > 0 end, 5000),
+    eventually(fun() -> moving(Source) > 0 end),
     crash(Target),
     await_states([Source]).
 
@@ -73,11 +73,11 @@ the_module_is_missing_there(Config) ->
 
     %% The target gives up its share until it has the code.
     Owners = fun() -> lists:usort([Owner || {_Id, Owner} <- move_kit:owners(Source)]) end,
-    eventually(Owners, [Keeper], 20000),
+    eventually(Owners, [Keeper]),
     await_states([Source]),
 
     in(Target, fun move_child:load_start/0),
-    eventually(fun() -> length(Owners()) end, 2, 20000),
+    eventually(fun() -> length(Owners()) end, 2),
     await_moved(Source, Target).
 
 %% migrate/3
@@ -123,7 +123,7 @@ migrate_does_not_exist(Config) ->
                             in(Source, fun() ->
                                 lists:sort([{Id, supervisorring:find(quiet_sup, Id)}
                                             || Id <- [q1, q2, q3, q4, q5, q6]])
-                            end) end, 20000).
+                            end) end).
 
 load_quiet_sup() ->
     move_child:load_start(),
@@ -143,8 +143,7 @@ the_source_dies_during_migrate(Config) ->
     Caller = call_in_background(Target, Id),
     crash(Source),
     ?assertEqual(1, answer(Target, Caller)),
-    eventually(fun() -> where([Target]) end, lists:sort([{I, maps:get(node, Target)} || I <- ?IDS]),
-               20000).
+    eventually(fun() -> where([Target]) end, lists:sort([{I, maps:get(node, Target)} || I <- ?IDS])).
 
 %% The children run on; the next program moves them.
 the_program_of_the_source_dies_during_migrate(Config) ->
@@ -162,7 +161,7 @@ the_program_of_the_target_dies_during_migrate(Config) ->
     {Source, Target, {Id, Migrating}} = begin_migrate(Config),
     Callers = [{Source, call_in_background(Source, Id)}, {Target, call_in_background(Target, Id)}],
     in(Target, fun() -> os:cmd("kill -KILL " ++ ring_cluster:program_pid()) end),
-    eventually(Target, fun ring_cluster:is_ready/0, true, 10000),
+    eventually(Target, fun ring_cluster:is_ready/0, true),
     go(Source, Migrating),
     ?assertEqual([number(Id) + 1, number(Id) + 2],
                  lists:sort([answer(M, Caller) || {M, Caller} <- Callers])),
@@ -186,10 +185,10 @@ the_target_leaves_half_way(Config) ->
     fault(Source, none),
     Caller = call_in_background(Source, Id),
     Leaver = in(Target, fun() -> spawn(fun() -> supervisorring:leave() end) end),
-    eventually(Source, fun() -> supervisorring:find(?SUP, Id) end, maps:get(node, Source), 10000),
+    eventually(Source, fun() -> supervisorring:find(?SUP, Id) end, maps:get(node, Source)),
     go(Source, Migrating),
     ?assertEqual(number(Id) + 1, answer(Source, Caller)),
-    eventually(Target, fun() -> is_process_alive(Leaver) end, false, 40000),
+    eventually(Target, fun() -> is_process_alive(Leaver) end, false),
     await_counts([Source], [Id], 1).
 
 a_third_member_joins_half_way(Config) ->
@@ -197,7 +196,7 @@ a_third_member_joins_half_way(Config) ->
     fault(Source, none),
     Caller = call_in_background(Source, Id),
     Third = ring_cluster:start_dropin("third", #{join => [maps:get(node, Source)]}),
-    eventually(Third, fun ring_cluster:is_ready/0, true, 10000),
+    eventually(Third, fun ring_cluster:is_ready/0, true),
     run(Third),
     dropin_kit:await_up([Source, Target, Third]),
     go(Source, Migrating),
@@ -227,7 +226,7 @@ a_call_that_is_never_answered_is_not(Config) ->
     end),
     %% One that comes when the child moves already goes to the new copy, which does not answer
     %% either.
-    eventually(Source, fun() -> length(callers(Id)) end, 1, 5000),
+    eventually(Source, fun() -> length(callers(Id)) end, 1),
     run(Target),
     ?assertMatch({'EXIT', {shutdown, {supervisorring, call, [?SUP, Id, never_answered, infinity]}}},
                  answer(Source, Open)),
@@ -242,7 +241,7 @@ a_call_that_timed_out_is_not_open(Config) ->
     [in(Member, fun() ->
          ?assertExit({timeout, _}, supervisorring:call(?SUP, Id, never_answered, 200))
      end) || Member <- [Source, Target]],
-    eventually(Source, fun() -> callers(Id) end, [], 5000).
+    eventually(Source, fun() -> callers(Id) end, []).
 
 %% With tickets of the gate or of the node that they call from.
 callers(Id) ->

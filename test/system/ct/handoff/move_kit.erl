@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
 -define(SUP, move_sup).
 -define(IDS, move_child:ids(8)).
@@ -22,7 +22,7 @@ source(Env) ->
 %% A member that does not run the supervisor yet: it can call the children after run/1.
 target(#{node := First}, Env) ->
     Target = ring_cluster:start_dropin("target", Env#{join => [First]}),
-    eventually(Target, fun ring_cluster:is_ready/0, true, 10000),
+    eventually(Target, fun ring_cluster:is_ready/0, true),
     Target.
 
 counts(Member) ->
@@ -72,7 +72,7 @@ begin_migrate(Config, Join) ->
     Teller = in(Source, fun() -> spawn(fun() -> tell_of_migrations([]) end) end),
     fault(Source, {tell, Teller}),
     Target = Join(Source),
-    eventually(fun() -> in(Source, fun() -> length(migrations(Teller)) end) > 0 end, 20000),
+    eventually(fun() -> in(Source, fun() -> length(migrations(Teller)) end) > 0 end),
     [{Id, Pid} | _] = in(Source, fun() -> migrations(Teller) end),
     {Source, Target, {Id, {Teller, Pid}}}.
 
@@ -146,7 +146,7 @@ await_once([Asked | _] = Members) ->
     eventually(fun() ->
         {Where, Owners} = {where(Members), owners(Asked)},
         {Where -- Owners, Owners -- Where}
-    end, {[], []}, 40000).
+    end, {[], []}).
 
 await_moved(Source, Target) ->
     await_once([Source, Target]),
@@ -157,7 +157,7 @@ await_states(Members) ->
 
 %% Each child runs once, and its state is what it was set to, and More for these.
 await_counts([Asked | _] = Members, Ids, More) ->
-    eventually(fun() -> [Id || {Id, _} <- where(Members)] end, lists:sort(?IDS), 30000),
+    eventually(fun() -> [Id || {Id, _} <- where(Members)] end, lists:sort(?IDS)),
     ?assertEqual([{Id, number(Id) + case lists:member(Id, Ids) of true -> More; false -> 0 end}
                   || Id <- ?IDS],
                  counts(Asked)).
@@ -170,7 +170,7 @@ await_pending(Source, Moving, Reason) ->
             lists:member(Id, Moving) andalso binary:match(What, Reason) =/= nomatch
         end,
                   Pending)
-    end, true, 20000).
+    end, true).
 
 %% The pauses grow.
 await_retry(Source, Id) ->
@@ -179,4 +179,4 @@ await_retry(Source, Id) ->
             #{next_try_ms := Ms} when is_integer(Ms) -> Ms > 500;
             _ -> false
         end
-    end, true, 30000).
+    end, true).

@@ -8,11 +8,10 @@
 
 -import(dropin_kit, [members/1]).
 -import(ring_cluster, [in/2, command/2, node_name/1, start_client/2]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
 -define(SUP, restarted).
 -define(PROGRAMS, ["again1", "again2", "again3"]).
--define(SETTLE_MS, 60000).
 
 suite() -> [{timetrap, {seconds, 300}}].
 
@@ -41,8 +40,7 @@ a_deploy_goes_by_the_probes_alone(_Config) ->
         Program = start_program(Dev, Name, [["--http", http_kit:address(Port)] |
                                             [["--join", atom_to_list(First)]
                                              || node_name(Name) =/= First]]),
-        eventually(fun() -> http_kit:get(Port, "/health/ready") end, {200, "ready\n"},
-                   ?SETTLE_MS),
+        eventually(fun() -> http_kit:get(Port, "/health/ready") end, {200, "ready\n"}),
         Program
     end,
     Programs = [{Name, Start(Name)} || Name <- ?PROGRAMS],
@@ -51,7 +49,7 @@ a_deploy_goes_by_the_probes_alone(_Config) ->
     lists:foldl(fun(_Round, Running) ->
         [begin
              ring_cluster:signal(Program, "TERM"),
-             ?assertEqual(0, ring_cluster:await_exit(Program, 40000)),
+             ?assertEqual(0, ring_cluster:await_exit(Program)),
              {Name, Start(Name)}
          end || {Name, Program} <- Running]
     end, Programs, [1, 2]),
@@ -103,19 +101,18 @@ a_drained_beam_stays_drained_when_its_program_dies(_Config) ->
     [start_beam_children(M) || M <- Members],
     await_settled(M2, Nodes),
     Drained = fun() ->
-        eventually(fun() -> {running_on(M2, B1), running_on(M2, B2)} end, {0, length(ids())},
-                   ?SETTLE_MS),
+        eventually(fun() -> {running_on(M2, B1), running_on(M2, B2)} end, {0, length(ids())}),
         [eventually(M, fun() -> lists:usort([supervisorring:find(?SUP, Id) || Id <- ids()]) end,
-                    [B2], ?SETTLE_MS) || M <- Members]
+                    [B2]) || M <- Members]
     end,
     ?assertEqual(ok, in(M2, fun() -> supervisorring:drain([{node, B1}]) end)),
     Drained(),
     in(M1, fun() -> os:cmd("kill -KILL " ++ ring_cluster:program_pid()) end),
-    eventually(M1, fun ring_cluster:is_ready/0, true, 10000),
+    eventually(M1, fun ring_cluster:is_ready/0, true),
     ?assertMatch(#{drain := #{self := true}}, in(M1, fun() -> supervisorring:status() end)),
     Drained(),
     in(M2, fun() -> os:cmd("kill -KILL " ++ ring_cluster:program_pid()) end),
-    eventually(M2, fun ring_cluster:is_ready/0, true, 10000),
+    eventually(M2, fun ring_cluster:is_ready/0, true),
     Drained(),
     ?assertEqual({error, no_other_member}, in(M2, fun() -> supervisorring:drain() end)),
     ?assertEqual(ok, in(M1, fun() -> supervisorring:undrain() end)),
@@ -132,7 +129,7 @@ a_slow_drain_keeps_to_its_rate(_Config) ->
     ?assertNotEqual(nomatch,
                     string:find(ring_cluster:status(A),
                                 "DRAINED: it owns no children until undrain, 2 moves a second")),
-    eventually(fun() -> running_on(Dev, A) end, 0, ?SETTLE_MS),
+    eventually(fun() -> running_on(Dev, A) end, 0),
     Took = erlang:monotonic_time(millisecond) - Begin,
     ?assert(Took >= (There - 2) * 500, {Took, There}),
     [#{excluded := [{A, drained}]} = in(Dev, fun() ->
@@ -157,10 +154,8 @@ beside_a_legacy_member_drain_is_refused_and_ends(_Config) ->
     {0, _} = command(A, ["drain", "--wait", "30s"]),
     ?assertEqual(0, running_on(Dev, A)),
     #{node := Old} = ring_cluster:start_legacy("again_old", [A]),
-    eventually(Dev, fun() -> maps:get(drained, erpc:call(A, supervisorring, status, [])) end, [],
-               ?SETTLE_MS),
-    eventually(fun() -> string:find(ring_cluster:status(A), "not drained any more") =/= nomatch end,
-               ?SETTLE_MS),
+    eventually(Dev, fun() -> maps:get(drained, erpc:call(A, supervisorring, status, [])) end, []),
+    eventually(fun() -> string:find(ring_cluster:status(A), "not drained any more") =/= nomatch end),
     {12, Text} = command(A, ["drain"]),
     ?assertNotEqual(nomatch, string:find(Text, atom_to_list(Old) ++ " runs the Elixir library")).
 
@@ -170,13 +165,13 @@ what_is_left_at_the_end_is_named(_Config) ->
     Program = start_program(Dev, "again1", []),
     %% A BEAM is to run every supervisor, but this one does not.
     _ = ring_cluster:start_dropin("again2", #{join => [node_name("again1")]}),
-    eventually(Dev, fun() -> length(maps:get(up, supervisorring:status())) end, 2, ?SETTLE_MS),
+    eventually(Dev, fun() -> length(maps:get(up, supervisorring:status())) end, 2),
     Node = node_name("again1"),
     %% Before the other member has said what it runs, nobody knows that it could not take over.
     eventually(Dev, fun() ->
         #{supervisors := [#{only_here := Only}]} = erpc:call(Node, supervisorring, status, []),
         Only
-    end, true, ?SETTLE_MS),
+    end, true),
     {0, Text} = command(Node, ["leave", "--leave-timeout", "500ms"]),
     ?assertNotEqual(nomatch, string:find(Text, "has left")),
     ?assertNotEqual(nomatch, string:find(Text, "40 children run nowhere now")),
@@ -215,7 +210,7 @@ restart_program(Dev, Name, Program, How) ->
             ?assertEqual(0, running_on(Dev, Node)),
             {0, _} = command(Node, ["leave"])
     end,
-    ?assertEqual(0, ring_cluster:await_exit(Program, 40000)),
+    ?assertEqual(0, ring_cluster:await_exit(Program)),
     ?assertEqual(nomatch, string:find(ring_cluster:log(Program), "not handed over")),
     await_settled(Dev, [node_name(Other) || Other <- ?PROGRAMS, Other =/= Name]),
     _ = start_program(Dev, Name, []),
@@ -234,13 +229,13 @@ start_beam_children(Member) ->
 restart_beam(Reader, Name, #{node := Node} = Member, How, Nodes) ->
     How =:= drain andalso begin
         ?assertEqual(ok, in(Member, fun() -> supervisorring:drain() end)),
-        eventually(fun() -> running_on(Reader, Node) end, 0, ?SETTLE_MS)
+        eventually(fun() -> running_on(Reader, Node) end, 0)
     end,
     Started = [Id || {started, Id} <- seen_on(Reader, Node)],
     in(Member, fun() -> spawn(fun() -> timer:sleep(100), init:stop() end) end),
     await_settled(Reader, Nodes -- [Node]),
     ring_cluster:stop_beam(Member),
-    eventually(fun() -> lists:member(Name, ring_cluster:epmd_names()) end, false, ?SETTLE_MS),
+    eventually(fun() -> lists:member(Name, ring_cluster:epmd_names()) end, false),
     Back = ring_cluster:start_dropin(Name, #{}),
     ring_cluster:legacy_modules(Back),
     start_beam_children(Back),
@@ -267,7 +262,7 @@ await_settled(Dev, Nodes) ->
                  || Node <- Nodes],
         {lists:usort(Up), [lists:sort(Running) -- lists:sort(Each) || Each <- Owned],
          length(Running)}
-    end, {[lists:sort(Nodes)], [[] || _ <- Nodes], length(ids())}, ?SETTLE_MS).
+    end, {[lists:sort(Nodes)], [[] || _ <- Nodes], length(ids())}).
 
 %% Load: every count that was answered is there at the end, and no child had more than three pids.
 under_load(Dev, Fun) ->

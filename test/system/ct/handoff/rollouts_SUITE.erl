@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(SUP, games).
 -define(MS, 20000).
@@ -72,7 +72,7 @@ a_stop_of_the_tree_deletes_no_child(Config) ->
         Listed = fun() ->
             lists:sort([Id || {Id, _, _, _} <- supervisorring:which_children(?SUP)])
         end,
-        eventually(Listed, [cpp2, game3, game4], ?MS)
+        eventually(Listed, [cpp2, game3, game4])
     end).
 
 %% It ignores the shutdown, so the children's exits are handled before their supervisor stops.
@@ -136,7 +136,7 @@ a_call_that_a_linked_handoff_interrupts_runs_once(_Config) ->
         add_saved([game]),
         Reason = {shutdown, {moved, self()}},
         ?assertExit({Reason, _}, call(game, {add_and_exit, Reason})),
-        eventually(fun() -> catch call(game, get) end, 1001, ?MS)
+        eventually(fun() -> catch call(game, get) end, 1001)
     end).
 
 %% Handoffs
@@ -175,7 +175,7 @@ a_taken_name_has_its_remedy_logged(_Config) ->
 
     in(B, fun() -> [{ok, _} = gen_event:start({local, Id}) || Id <- Ids] end),
     supervise(B, #{}),
-    eventually(fun() -> dropin_kit:lines(A, "handoff: :stop_first") =/= [] end, true, ?MS).
+    eventually(fun() -> dropin_kit:lines(A, "handoff: :stop_first") =/= [] end, true).
 
 a_large_state_moves(Config) ->
     A = beam("a", [], workers(Config)),
@@ -207,7 +207,7 @@ a_large_state_with_a_name_survives_a_failed_handoff(Config) ->
     server_kit:supervise(B, Options),
     server_kit:await_owners(A, ?SUP, ["a", "b"]),
     in(A, fun() -> spawn(fun() -> supervisorring:drain([]) end) end),
-    eventually(fun() -> dropin_kit:lines(A, "could not be started there") =/= [] end, true, ?MS),
+    eventually(fun() -> dropin_kit:lines(A, "could not be started there") =/= [] end, true),
     ?assertEqual(70 bsl 20, in(A, fun() -> call(1, size) end)).
 
 %% Releases that lack something
@@ -233,8 +233,8 @@ a_node_without_the_code_is_not_ready(_Config) ->
     Missing = fun() ->
         lists:sort([Code || #{missing_code := Code} <- voters_kit:status(B, supervisors)])
     end,
-    eventually(Missing, [[counter], [room]], ?MS),
-    eventually(fun() -> lists:usort(problems(B, not_serving)) end, [missing_code], ?MS),
+    eventually(Missing, [[counter], [room]]),
+    eventually(fun() -> lists:usort(problems(B, not_serving)) end, [missing_code]),
     ?assertEqual([2], in(A, fun() -> call_all(counters, lists:seq(1, 20), add) end)),
     ?assertEqual([1], in(A, fun() -> call_all(counters, lists:seq(21, 40), add) end)),
 
@@ -248,7 +248,7 @@ a_node_without_the_code_is_not_ready(_Config) ->
     ?assertEqual([[counter], [room]], Missing()),
 
     in(B, Define),
-    eventually(fun() -> problems(B, not_serving) end, [], ?MS),
+    eventually(fun() -> problems(B, not_serving) end, []),
     await_placed(A, lists:seq(2, 20), ["a", "b"]).
 
 a_beam_serves_what_a_class_cannot(Config) ->
@@ -272,7 +272,7 @@ a_beam_serves_what_a_class_cannot(Config) ->
     end),
 
     ring_cluster:signal(CNode, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(CNode, ?MS)),
+    ?assertEqual(0, ring_cluster:await_exit(CNode)),
     in(A, fun() ->
         [?assertEqual({Sup, [2], [[]]}, {Sup, call_all(Sup, New, add), call_all(Sup, New, tags)})
          || Sup <- Sups]
@@ -328,7 +328,7 @@ a_class_is_checked_once_there_is_a_state(Config) ->
     end),
 
     ring_cluster:signal(CNode, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(CNode, ?MS)),
+    ?assertEqual(0, ring_cluster:await_exit(CNode)),
     ?assertEqual([2], in(A, fun() -> call_all(forgetful, Later, add) end)).
 
 %% No saved state has reached the class when the first new id is called.
@@ -354,7 +354,7 @@ a_class_is_checked_before_its_first_server(Config) ->
     end),
 
     ring_cluster:signal(CNode, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(CNode, ?MS)),
+    ?assertEqual(0, ring_cluster:await_exit(CNode)),
     in(A, fun() ->
         [?assertEqual({Sup, [2], [[]]}, {Sup, call_all(Sup, New, add), call_all(Sup, New, tags)})
          || Sup <- Sups]
@@ -371,17 +371,17 @@ an_unfit_class_takes_no_unsaved_server(Config) ->
     [1] = in(A, fun() -> call_all(shallow, Saved, add) end),
     #{node := Cpp} = CNode = server_kit:c_node("x", ["a"], [shallow], [], Config),
     Logs = fun(Pattern) -> voters_kit:has(dropin_kit:lines(A), Pattern) end,
-    eventually(fun() -> Logs("move to .x@.*bad_state") end, true, ?MS),
+    eventually(fun() -> Logs("move to .x@.*bad_state") end, true),
 
     in(A, fun() -> ok = dropin_kit:ask(Cpp, drain, []) end),
     server_kit:await_owners(A, shallow, ["a"]),
     [Tags] = in(A, fun() -> call_all(shallow, Unsaved, tags) end),
     in(A, fun() -> ok = dropin_kit:ask(Cpp, undrain, []) end),
-    eventually(fun() -> Logs("move to .x@.*no saved state") end, true, ?MS),
+    eventually(fun() -> Logs("move to .x@.*no saved state") end, true),
 
     ?assertEqual([1], in(A, fun() -> call_all(shallow, Unsaved, add) end)),
     ring_cluster:signal(CNode, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(CNode, ?MS)),
+    ?assertEqual(0, ring_cluster:await_exit(CNode)),
     ?assertEqual([Tags], in(A, fun() -> call_all(shallow, Unsaved, tags) end)).
 
 %% A later release has saved the field `tags', and has a handler of that name.
@@ -397,7 +397,7 @@ a_rollback_keeps_a_field_and_a_key(Config) ->
             #{supervisors := [#{servers := #{crashes := Count}}]} = supervisorring:status(),
             Count
         end,
-        eventually(Crashes, 1, ?MS),
+        eventually(Crashes, 1),
         dropin_kit:define(later, ?SERVER),
         ok = gen_server:stop(supervisorring_global:global_name(?SUP))
     end),
@@ -463,7 +463,7 @@ call(Id, Request) -> supervisorring:call(?SUP, Id, Request, ?MS).
 call_all(Sup, Ids, Request) ->
     lists:usort([supervisorring:call(Sup, Id, Request, ?MS) || Id <- Ids]).
 
-await_values(Ids) -> eventually(fun() -> catch call_all(?SUP, Ids, get) end, [1000], ?MS).
+await_values(Ids) -> eventually(fun() -> catch call_all(?SUP, Ids, get) end, [1000]).
 
 %% Waits until each child runs on its owner, and those are the named members.
 await_placed(Member, Ids, Names) ->
@@ -471,7 +471,7 @@ await_placed(Member, Ids, Names) ->
         lists:usort([{catch node(supervisorring:whereis(?SUP, Id)), supervisorring:find(?SUP, Id)}
                      || Id <- Ids])
     end,
-    eventually(Member, Places, [{node_name(Name), node_name(Name)} || Name <- Names], ?MS).
+    eventually(Member, Places, [{node_name(Name), node_name(Name)} || Name <- Names]).
 
 problems(Member, Level) ->
     #{problems := Problems} = voters_kit:status(Member, health),

@@ -206,7 +206,7 @@ await_unowned(Config, Counts) ->
     eventually:eventually(proplists:get_value(beam, Config), fun() ->
         [{maps:get(states, Data, uncounted), maps:get(timers, Data, uncounted)}
          || #{supervisor := jobs} = Data <- maps:get(unowned, supervisorring:status(), [])]
-    end, Counts, 60000).
+    end, Counts).
 
 store(Config, Sup, Ids, Version, State) ->
     in(Config, fun() -> server_kit:import(Sup, Ids, {'$server', 1, Version, State, 0, #{}}) end).
@@ -233,5 +233,5 @@ shell(Config, Script) ->
     Program = ring_cluster:run("shell", os:find_executable("bash"),
                                [File, ring_cluster:executable(), "--name", atom_to_list(Node),
                                 "--cookie-file", ring_cluster:cookie_file(), "--timeout", "30s"]),
-    Status = ring_cluster:await_exit(Program, 90000),
+    Status = ring_cluster:await_exit(Program),
     {Status, ring_cluster:log(Program)}.

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(MS, 30000).
 
@@ -51,7 +51,7 @@ servers_that_must_stay_are_not_evicted(Config) ->
         First = supervisorring:whereis(staying, {staying, first}),
         ?assertEqual([0, max_active], flood(staying, 1000)),
         ?assert(is_process_alive(First)),
-        eventually(fun causes/0, [low_processes], ?MS)
+        eventually(fun causes/0, [low_processes])
     end).
 
 %% The application has taken the processes that the library keeps free.
@@ -68,7 +68,7 @@ a_start_without_a_process_fails_alone(Config) ->
         ?assertExit({max_active, _}, call({staying, 2}, [])),
         ?assertEqual(2, call({staying, 1}, [{add, 1}])),
         [exit(Pid, kill) || Pid <- Crowd],
-        eventually(fun() -> element(1, Start(second)) end, ok, ?MS),
+        eventually(fun() -> element(1, Start(second)) end, ok),
         ?assert(is_process_alive(Child)),
         ?assertEqual(Before, {[{Name, whereis(Name)} || {Name, _} <- element(1, Before)],
                               supervisorring_port:program()})
@@ -87,20 +87,20 @@ spawn_all() ->
 
 health_warns_of_atoms_and_descriptors(Config) ->
     in(Config, fun() ->
-        eventually(fun causes/0, [], ?MS),
+        eventually(fun causes/0, []),
         "" = os:cmd("prlimit --nofile=500 --pid " ++ os:getpid()),
         Files = [element(2, file:open("/dev/null", [raw])) || _ <- lists:seq(1, 400)],
-        eventually(fun causes/0, [low_descriptors], ?MS),
+        eventually(fun causes/0, [low_descriptors]),
         lists:foreach(fun file:close/1, Files),
         _ = lists:map(fun(N) -> binary_to_atom(integer_to_binary(N)) end,
                       lists:seq(erlang:system_info(atom_count), 55000)),
-        eventually(fun causes/0, [low_atoms], ?MS)
+        eventually(fun causes/0, [low_atoms])
     end),
     ?assertMatch({0, _}, ring_cluster:command(node_name("a"), ["ready"])).
 
 commands_run_concurrently_under_few_names(Config) ->
     Ready = fun() -> {0, _} = ring_cluster:command(node_name("a"), ["ready"]) end,
-    eventually(fun() -> element(1, Ready()) end, 0, ?MS),
+    eventually(fun() -> element(1, Ready()) end, 0),
     Atoms = fun() -> in(Config, fun() -> erlang:system_info(atom_count) end) end,
     Before = Atoms(),
     server_kit:in_parallel(10, fun(_) -> [Ready() || _ <- lists:seq(1, 12)] end),
@@ -123,7 +123,7 @@ a_late_answer_does_not_reach_the_next_command(Config) ->
     end),
     in(Config, fun() ->
         Rex = whereis(rex),
-        eventually(fun() -> process_info(Rex, message_queue_len) end, {message_queue_len, 2}, ?MS),
+        eventually(fun() -> process_info(Rex, message_queue_len) end, {message_queue_len, 2}),
         {messages, [{Gone, _}, _]} = process_info(Rex, messages),
         Gone ! {rex, {error, <<"too late">>}},
         sys:resume(rex)
@@ -138,14 +138,14 @@ a_stop_counts_the_casts_that_it_drops(Config) ->
              0 = call(Id, First),
              Pid = supervisorring:whereis(Sup, Id),
              Pid ! {run, [{note, Flag}, {sleep, 8000}]},
-             eventually(fun() -> filelib:is_file(Flag) end, true, ?MS),
+             eventually(fun() -> filelib:is_file(Flag) end, true),
              [gen_server:cast(Pid, {run, [{add, 1}]}) || _ <- lists:seq(1, 7)],
              busy = gen_server:call(Pid, '$last_use'),
              ok = supervisorring:terminate_child(Sup, Id),
              Line = io_lib:format("7 queued casts to ~w of ~w are dropped", [Id, Sup]),
              Count = fun() -> length([Text || {warning, Text, _} <- log_lines:events(),
                                               string:find(Text, Line) =/= nomatch]) end,
-             eventually(Count, 1, ?MS)
+             eventually(Count, 1)
          end || {{Sup, _} = Id, First} <- [{{usual, 1}, []}, {{usual, 2}, [trap_exits]},
                                            {{native, 1}, []}]]
     end).
@@ -159,8 +159,8 @@ waiting_callers_do_not_poll(_Config) ->
             timer:sleep(1500),
             process_info(Caller, reductions) =:= Before
         end,
-        eventually(fun() -> call({usual, 1}, []) end, 1, ?MS),
-        eventually(Rests, true, 5000),
+        eventually(fun() -> call({usual, 1}, []) end, 1),
+        eventually(Rests, true),
         call({usual, 1}, [answer]),
         ?assertEqual([1], server_kit:await(Callers)),
         ?assertEqual([], ets:tab2list(supervisorring_waiters))

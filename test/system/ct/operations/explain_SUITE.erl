@@ -7,7 +7,7 @@
 
 -import(dropin_kit, [members/1, start_mixed/1, await_one_of_each/2]).
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/4]).
+-import(eventually, [eventually/3]).
 
 -define(SUP, 'Elixir.MySup').
 -define(MIXED, 'Elixir.MixedSup').
@@ -25,10 +25,10 @@ the_program_and_a_client_are_told(_Config) ->
     _ = ring_cluster:start_ringnode("told1", Sup),
     _ = ring_cluster:start_ringnode("told2", ["--join", atom_to_list(N1) | Sup]),
     Ids = my_sup:ids(),
-    eventually(Client, fun() -> ring_view:up(N1) end, Nodes, 30000),
-    eventually(Client, fun() -> ring_view:unsettled(?SUP, Ids, Nodes) end, [], 30000),
+    eventually(Client, fun() -> ring_view:up(N1) end, Nodes),
+    eventually(Client, fun() -> ring_view:unsettled(?SUP, Ids, Nodes) end, []),
     eventually(Client, fun() -> [runs_at_its_owner(Id) || Id <- my_sup:ids()] end,
-               [true || _ <- Ids], 30000),
+               [true || _ <- Ids]),
     %% A client.
     Explained = in(Client, fun() -> supervisorring:explain(?SUP, c1) end),
     #{owner := Owner, point := #{member := Owner}, named := true, excluded := [],

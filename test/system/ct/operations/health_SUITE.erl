@@ -5,7 +5,8 @@
 
 -compile([export_all, nowarn_export_all]).
 
--import(scripted_kit, [each/3, new_id/1, occupy/2, run/2, send/2, set/1, eventually/2]).
+-import(scripted_kit, [each/3, new_id/1, occupy/2, run/2, send/2, set/1]).
+-import(eventually, [eventually/2]).
 
 suite() -> [{timetrap, {seconds, 120}}].
 

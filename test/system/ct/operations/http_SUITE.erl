@@ -5,10 +5,8 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 -import(http_kit, [address/1, get/2]).
-
--define(SETTLE_MS, 20000).
 
 suite() -> [{timetrap, {seconds, 60}}].
 
@@ -34,16 +32,15 @@ a_probe_follows_the_node(_Config) ->
     Port = free_port:reserve(),
     [First] = dropin_kit:members(["http1"], #{http => address(Port)}),
     [_] = dropin_kit:members(["http2"], #{join => [maps:get(node, First)]}),
-    eventually(fun() -> get(Port, "/health/ready") end, {200, "ready\n"}, ?SETTLE_MS),
-    eventually(fun() -> is_in("supervisorring_members_up 2\n", get(Port, "/metrics")) end, true,
-               ?SETTLE_MS),
+    eventually(fun() -> get(Port, "/health/ready") end, {200, "ready\n"}),
+    eventually(fun() -> is_in("supervisorring_members_up 2\n", get(Port, "/metrics")) end, true),
     ok = in(First, fun() -> supervisorring:drain() end),
     ?assertEqual({503, "the node is drained\n"}, get(Port, "/health/ready")),
     ?assertEqual({200, "the node answers\n"}, get(Port, "/health/live")),
     ok = in(First, fun() -> supervisorring:undrain() end),
     %% The program's successor takes the port over.
     [] = in(First, fun() -> os:cmd("kill -KILL " ++ ring_cluster:program_pid()) end),
-    eventually(fun() -> get(Port, "/health/ready") end, {200, "ready\n"}, ?SETTLE_MS).
+    eventually(fun() -> get(Port, "/health/ready") end, {200, "ready\n"}).
 
 a_port_that_is_taken_stops_nobody(_Config) ->
     {ok, Taken} = gen_tcp:listen(0, [{ip, {127, 0, 0, 1}}]),
@@ -54,7 +51,7 @@ a_port_that_is_taken_stops_nobody(_Config) ->
 the_page_reads_the_node(Config) ->
     {Member, Port} = proplists:get_value(member, Config),
     Node = atom_to_list(maps:get(node, Member)),
-    eventually(fun() -> is_in("All is well.", get(Port, "/state")) end, true, ?SETTLE_MS),
+    eventually(fun() -> is_in("All is well.", get(Port, "/state")) end, true),
     ?assert(is_in("<title>supervisorring</title>", get(Port, "/"))),
     ?assert(is_in("\"seen_by\":\"" ++ Node ++ "\"", get(Port, "/state"))),
     ?assert(is_in("\"total\":", get(Port, "/children?text="))),
@@ -73,7 +70,7 @@ a_browser_shows_the_page(Config) ->
             [#{node := First} = Beam] = dropin_kit:members(["http5"], #{http => address(Port)}),
             backlog_kit:make_backlog(Beam),
             Second = ring_cluster:start_ringnode("http8", ["--join", atom_to_list(First)]),
-            eventually(fun() -> is_in("members_up 2", get(Port, "/metrics")) end, true, ?SETTLE_MS),
+            eventually(fun() -> is_in("members_up 2", get(Port, "/metrics")) end, true),
             look(Config, Port, "dead", "pool has 1 dead letter.", Axe),
             ring_cluster:kill(Second),
             Down = atom_to_list(ring_cluster:node_name("http8")) ++ " is down.",
@@ -155,7 +152,7 @@ metrics(Name) ->
     #{node := Dev} = ring_cluster:start_beam(Name ++ "_dev"),
     Port = free_port:reserve(),
     _ = ring_cluster:start_ringnode(Name, ["--http", address(Port) | my_sup:arguments(Dev)]),
-    eventually(fun() -> get(Port, "/health/ready") end, {200, "ready\n"}, ?SETTLE_MS),
+    eventually(fun() -> get(Port, "/health/ready") end, {200, "ready\n"}),
     get(Port, "/metrics").
 
 %% A module of that name stands in for the library.
@@ -175,9 +172,9 @@ telemetry_hears_of_moves(_Config) ->
     [{ok, _} = in(M, fun() -> move_child:start(told_sup, move_child:ids(10)) end) || M <- Members],
     Here = fun() -> in(First, fun() -> length(ring_view:running(told_sup, [From])) end) end,
     %% The first member runs all children until the second one has started the supervisor.
-    eventually(fun() -> Here() < 10 end, ?SETTLE_MS),
+    eventually(fun() -> Here() < 10 end),
     eventually(First, fun() -> ring_view:misplaced(told_sup, move_child:ids(10), [From, To]) end,
-               {[], []}, ?SETTLE_MS),
+               {[], []}),
     true = in(First, fun() -> ets:delete_all_objects(told) end),
     Moving = Here(),
     ?assert(Moving > 0),
@@ -187,10 +184,10 @@ telemetry_hears_of_moves(_Config) ->
                   end)
     end,
     ok = in(First, fun() -> move_child:fault(raise), supervisorring:drain() end),
-    eventually(fun() -> length(Told(exception)) >= Moving end, ?SETTLE_MS),
+    eventually(fun() -> length(Told(exception)) >= Moving end),
     [{_, #{kind := error, reason := {_, _}}} | _] = Told(exception),
     in(First, fun() -> move_child:fault(none) end),
-    eventually(fun() -> length(Told(stop)) end, Moving, ?SETTLE_MS),
+    eventually(fun() -> length(Told(stop)) end, Moving),
     [?assertMatch({#{duration := Took}, #{id := _, from := From, to := To}} when Took > 0, Each)
      || Each <- Told(stop)],
     Spans = fun(Events) -> lists:sort([S || {_, #{telemetry_span_context := S}} <- Events]) end,

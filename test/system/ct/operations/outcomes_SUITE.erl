@@ -6,7 +6,8 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(scripted_kit, [each/3, eventually/2, flag/0, keyed/3, new_id/1, run/2, set/1]).
+-import(scripted_kit, [each/3, flag/0, keyed/3, new_id/1, run/2, set/1]).
+-import(eventually, [eventually/2]).
 
 suite() -> [{timetrap, {seconds, 120}}].
 

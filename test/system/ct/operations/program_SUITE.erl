@@ -67,7 +67,7 @@ changed([Other | Rest], Flag, Value) -> [Other | changed(Rest, Flag, Value)].
 %% One line that says why, and the documented status.
 refused(Status, Why, Args) ->
     Program = ring_cluster:run_ringnode("refused", Args),
-    Ended = ring_cluster:await_exit(Program, 20000),
+    Ended = ring_cluster:await_exit(Program),
     Log = ring_cluster:log(Program),
     ?assertEqual({Status, Log}, {Ended, Log}),
     ?assertNotEqual({nomatch, Log}, {string:find(Log, Why), Log}),
@@ -90,7 +90,7 @@ a_node_that_does_not_answer_is_said(_Config) ->
 leave_ends_the_node(_Config) ->
     #{node := Node} = Program = ring_cluster:start_ringnode("leaver"),
     {0, _} = ring_cluster:command(Node, ["leave"]),
-    ?assertEqual(0, ring_cluster:await_exit(Program, 10000)).
+    ?assertEqual(0, ring_cluster:await_exit(Program)).
 
 %% While it runs, its data directory is taken away and a file put in its place.
 a_ring_file_that_cannot_be_written_is_shown_and_written_later(_Config) ->
@@ -98,18 +98,18 @@ a_ring_file_that_cannot_be_written_is_shown_and_written_later(_Config) ->
     Dir = ring_cluster:data_dir("lost_disk"),
     Beam = ring_cluster:start_beam("changer"),
     File = filename:join(Dir, "ring"),
-    eventually:eventually(fun() -> filelib:is_regular(File) end, 5000),
+    eventually:eventually(fun() -> filelib:is_regular(File) end),
     ok = file:rename(Dir, Dir ++ ".moved"),
     ok = file:write_file(Dir, "in its place"),
     add_node(Beam, Node, 'one@127.0.0.1'),
     eventually:eventually(fun() -> is_list(string:find(ring_cluster:status(Node),
-                                                         "NOT WRITTEN")) end, 5000),
+                                                         "NOT WRITTEN")) end),
     ct:log("~ts", [ring_cluster:status(Node)]),
     add_node(Beam, Node, 'two@127.0.0.1'),
     ?assertEqual(pong, ring_cluster:in(Beam, fun() -> net_adm:ping(Node) end)),
     ok = file:delete(Dir),
     eventually:eventually(fun() -> string:find(ring_cluster:status(Node), "NOT WRITTEN") end,
-                            nomatch, 20000),
+                            nomatch),
     {ok, Bytes} = file:read_file(File),
     ?assertMatch([_, 'one@127.0.0.1', 'two@127.0.0.1'], ring_view:members(binary_to_term(Bytes))),
     Log = ring_cluster:log(Program),

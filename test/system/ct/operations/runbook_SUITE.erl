@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(scripted_kit, [eventually/2]).
+-import(eventually, [eventually/2]).
 
 -define(SUP, 'Elixir.Orders').
 -define(ORDER, <<"order-17">>).

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 -import(backlog_kit, [make_backlog/1]).
 
 all() -> [every_event_is_counted, the_backlog_is_shown].
@@ -26,7 +26,7 @@ every_event_is_counted(_Config) ->
     [eventually(fun() ->
          Line = "supervisorring_server_" ++ Name ++ "{supervisor=\"pool\"} [1-9]",
          re:run(element(2, http_kit:get(Port, "/metrics")), Line, [{capture, none}])
-     end, match, 10000)
+     end, match)
      || Name <- ["activations_total", "passivations_total", "retries_total", "crashes_total",
                  "saved_bytes_total", "save_duration_seconds_count"]],
     {200, Page} = http_kit:get(Port, "/state"),
@@ -38,7 +38,7 @@ the_backlog_is_shown(_Config) ->
     [#{node := Node} = Member] = dropin_kit:members(["b"], #{http => http_kit:address(Port)}),
     make_backlog(Member),
     Shows = fun(Read, Part) ->
-        eventually(fun() -> string:find(element(2, Read()), Part) =/= nomatch end, true, 60000)
+        eventually(fun() -> string:find(element(2, Read()), Part) =/= nomatch end, true)
     end,
     [begin
          Shows(fun() -> http_kit:get(Port, "/metrics") end,

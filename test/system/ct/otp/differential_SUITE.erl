@@ -269,7 +269,7 @@ a_replica_takes_a_change_or_it_is_refused(Config) ->
         Bare = (?CRDT:new(flag))#{deferred := #{}},
         ok = gen_server:call(shared, {update, [{update, flag, enable, Bare}]}, ?MS),
         [eventually:eventually(fun() -> lists:sort(gen_server:call({shared, Node}, get, ?MS)) end,
-                               [{counter, (1 bsl 51) + (1 bsl 71) - 2}, {flag, true}], ?MS)
+                               [{counter, (1 bsl 51) + (1 bsl 71) - 2}, {flag, true}])
          || Node <- members()]
     end).
 

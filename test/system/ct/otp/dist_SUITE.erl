@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
 %% The exit status of a program whose name epmd already knows.
 %% The program of the suite, the only member of its ring.
@@ -42,7 +42,7 @@ end_per_suite(_Config) -> ok.
 init_per_testcase(_Case, Config) ->
     in(Config, fun() ->
         eventually(fun() -> [gen_server:call({Id, ?NODE}, get) || Id <- my_sup:ids()], ok end,
-                   ok, 15000)
+                   ok)
     end),
     Config.
 
@@ -56,7 +56,7 @@ the_program_connects_on_its_own(_Config) ->
     #{node := DevNode} = Dev = ring_cluster:start_beam("dev2"),
     Self = self(),
     spawn_link(fun() -> Self ! {asked, in(Dev, fun asked_as_nano_ring/0)} end),
-    eventually(Dev, fun() -> whereis('Elixir.NanoRing') =/= undefined end, true, 5000),
+    eventually(Dev, fun() -> whereis('Elixir.NanoRing') =/= undefined end, true),
     #{node := Node} = Program =
         ring_cluster:start_ringnode("joiner", ["--join", atom_to_list(DevNode)]),
     ?assertEqual(Node, receive {asked, Who} -> Who after 30000 -> nothing end),
@@ -69,11 +69,10 @@ asked_as_nano_ring() ->
     receive {'$gen_call', {Pid, _Tag}, _Request} -> node(Pid) after 30000 -> nobody end.
 
 a_call_to_a_missing_name_exits_noproc_at_once(Config) ->
-    {Micros, Exit} = in(Config, fun() ->
-        timer:tc(fun() -> catch gen_server:call({missing, ?NODE}, hello) end)
+    Exit = in(Config, fun() ->
+        promptness:within(?AT_ONCE_MS, fun() -> catch gen_server:call({missing, ?NODE}, hello) end)
     end),
-    ?assertMatch({'EXIT', {noproc, {gen_server, call, _}}}, Exit),
-    ?assert(Micros < ?AT_ONCE_MS * 1000).
+    ?assertMatch({'EXIT', {noproc, {gen_server, call, _}}}, Exit).
 
 rpc_reaches_the_table_of_functions(Config) ->
     in(Config, fun() ->
@@ -128,7 +127,7 @@ a_monitor_by_pid_fires(Config) ->
         Ref = monitor(process, Pid),
         exit(Pid, kill),
         ?assertEqual({process, Pid, killed}, down(Ref)),
-        eventually(fun() -> is_pid(child(?NODE, c1)) andalso child(?NODE, c1) =/= Pid end, 5000)
+        eventually(fun() -> is_pid(child(?NODE, c1)) andalso child(?NODE, c1) =/= Pid end)
     end).
 
 a_monitor_by_name_fires(Config) ->
@@ -180,7 +179,7 @@ a_lost_node_is_noconnection(Config) ->
         ring_cluster:start_ringnode("mortal", my_sup:arguments(DevNode)),
     in(Config, fun() ->
         process_flag(trap_exit, true),
-        eventually(fun() -> is_pid(child(Node, c1)) end, 15000),
+        eventually(fun() -> is_pid(child(Node, c1)) end),
         Pid = child(Node, c1),
         Refs = [monitor(process, Pid), monitor(process, {c2, Node})],
         true = link(Pid),
@@ -207,14 +206,14 @@ a_taken_name_ends_the_second_program(Config) ->
                 _ -> Arg
             end || Arg <- ring_cluster:run_args("second")],
     Second = ring_cluster:run_ringnode("second", Args),
-    ?assertEqual(?NAME_TAKEN, ring_cluster:await_exit(Second, 15000)),
+    ?assertEqual(?NAME_TAKEN, ring_cluster:await_exit(Second)),
     ?assertMatch({match, _}, re:run(ring_cluster:log(Second), atom_to_list(?NODE))),
     ?assertEqual(pong, in(Config, fun() -> net_adm:ping(?NODE) end)).
 
 a_restarted_epmd_knows_the_name_again(_Config) ->
     ok = ring_cluster:stop_epmd(),
     ok = ring_cluster:start_epmd(),
-    eventually(fun() -> lists:member("cpp1", ring_cluster:epmd_names()) end, 30000),
+    eventually(fun() -> lists:member("cpp1", ring_cluster:epmd_names()) end),
     Late = ring_cluster:start_beam("late"),
     ?assertEqual(pong, in(Late, fun() -> net_adm:ping(?NODE) end)),
     ring_cluster:stop_beam(Late).
@@ -225,9 +224,8 @@ a_stalled_handshake_holds_nobody_up(_Config) ->
     Half = raw_peer:connect("cpp1"),
     ok = gen_tcp:send(Half, <<0, 40, $N, 0, 0>>),
     Late = ring_cluster:start_beam("later"),
-    {Micros, Answer} = in(Late, fun() -> timer:tc(fun() -> net_adm:ping(?NODE) end) end),
+    Answer = in(Late, fun() -> promptness:within(?AT_ONCE_MS, fun() -> net_adm:ping(?NODE) end) end),
     ?assertEqual(pong, Answer),
-    ?assert(Micros < ?AT_ONCE_MS * 1000),
     %% Such peers are not kept for ever.
     ?assertEqual([{error, closed}, {error, closed}],
                  [gen_tcp:recv(Socket, 0, 15000) || Socket <- [Silent, Half]]),

@@ -9,7 +9,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(KINDS, [beam_member, hidden_c_node, published_c_node]).
 %% The last one terminates x.
@@ -89,7 +89,7 @@ ask(node_failure, #{a := A, x := X} = Cluster) ->
         #{peer := _} -> ring_cluster:stop_beam(X);
         _ -> ring_cluster:kill(X)
     end,
-    eventually(A, fun erlang:nodes/0, [node_name("b")], 15000),
+    eventually(A, fun erlang:nodes/0, [node_name("b")]),
     ask(global, Cluster);
 ask(Topic, #{a := A} = Cluster) ->
     in(A, fun() ->
@@ -109,7 +109,7 @@ outcome(Ask) ->
 start(Kind, #{elixir_ebin := Elixir} = Tools) ->
     [A, B, X] = start_nodes(Kind, ["-pa", Elixir]),
     [eventually(Beam, fun() -> [net_adm:ping(node_name(N)) || N <- ["a", "b", "x"]] end,
-                [pong, pong, pong], 15000) || Beam <- [A, B]],
+                [pong, pong, pong]) || Beam <- [A, B]],
     Tools#{kind => Kind, a => A, b => B, x => X, dir => ring_cluster:dir()}.
 
 start_nodes(plain, Flags) ->
@@ -132,8 +132,8 @@ start_nodes(Kind, Flags) ->
     Args = ["--join", atom_to_list(node_name("a")), "--supervisor", "guests", "--workers", Workers,
             "--partitions", "quorum" | ["--published" || Kind =:= published_c_node]],
     CNodes = [ring_cluster:start_ringnode("x", Args) || Kind =/= beam_member],
-    eventually(hd(Beams), fun() -> supervisorring:find(guests, 1) end, node_name("x"), 15000),
-    eventually(fun() -> element(1, ring_cluster:command(node_name("x"), ["ready"])) end, 0, 15000),
+    eventually(hd(Beams), fun() -> supervisorring:find(guests, 1) end, node_name("x")),
+    eventually(fun() -> element(1, ring_cluster:command(node_name("x"), ["ready"])) end, 0),
     Beams ++ CNodes.
 
 init([]) -> {ok, {#{}, []}}.

@@ -6,7 +6,7 @@
 -export([child/1, print_and_log/0]).
 -compile({no_auto_import, [process_info/1]}).
 
--import(eventually, [eventually/2, eventually/3]).
+-import(eventually, [eventually/1, eventually/2]).
 
 -define(B, 'b@127.0.0.1').
 -define(X, 'x@127.0.0.1').
@@ -36,10 +36,10 @@ pg(_Cluster) ->
     [{ok, _} = erpc:call(Node, pg, start, [scope]) || Node <- [node(), ?B]],
     Members = fun() -> erpc:call(?B, pg, get_members, [scope, group]) end,
     [?ASK(join, pg:join(scope, group, self())),
-     ?ASK(joined, eventually(Members, [self()], 5000)),
+     ?ASK(joined, eventually(Members, [self()])),
      ?ASK(groups, erpc:call(?B, pg, which_groups, [scope])),
      ?ASK(leave, pg:leave(scope, group, self())),
-     ?ASK(left, eventually(Members, [], 5000))].
+     ?ASK(left, eventually(Members, []))].
 
 -spec rpc(cluster()) -> questions().
 rpc(_Cluster) ->
@@ -80,7 +80,7 @@ printing(Cluster) ->
                         {_, "a guest logs", #{gl := Leader}} <- Events, node(Leader) =:= Node])
     end,
     [?ASK(prints, gen_server:call(child(Cluster), {apply, node(), ?MODULE, print_and_log}, ?MS)),
-     ?ASK(logs, eventually(Shown, 1, 5000))].
+     ?ASK(logs, eventually(Shown, 1))].
 
 -spec print_and_log() -> [ok].
 print_and_log() ->
@@ -96,7 +96,7 @@ process_info(Cluster) ->
     ok = sys:suspend(Pid, ?MS),
     [gen_server:cast(Pid, {add, N}) || N <- [1, 2, 3]],
     eventually(fun() -> Info([message_queue_len, status]) end,
-               [{message_queue_len, 3}, {status, waiting}], 5000),
+               [{message_queue_len, 3}, {status, waiting}]),
     Monitor = monitor(process, Pid),
     Usual = fun(When) ->
         [?ASK({When, Module, Function, More}, erpc:call(?X, Module, Function, [Pid | More]))
@@ -124,7 +124,7 @@ busy_process(Cluster) ->
     Pid = child(Cluster),
     Unblock = block(Pid, Cluster),
     [gen_server:cast(Pid, {add, N}) || N <- [1, 2]],
-    eventually(fun() -> has_arrived(Pid, Cluster) end, 5000),
+    eventually(fun() -> has_arrived(Pid, Cluster) end),
     [?ASK(alive, rpc:call(?X, erlang, is_process_alive, [Pid])),
      ?ASK(queue, rpc:pinfo(Pid, [message_queue_len, messages])),
      ?ASK(state_after_casts, begin Unblock(), sys:get_state(Pid, ?MS) end)].
@@ -219,7 +219,7 @@ spec(Id, Restart, #{kind := Kind}) ->
 block(Pid, #{dir := Dir}) ->
     Flag = filename:join(Dir, <<"blocked">>),
     gen_server:cast(Pid, {block, Flag}),
-    eventually(fun() -> filelib:is_dir(Flag) end, 5000),
+    eventually(fun() -> filelib:is_dir(Flag) end),
     fun() -> {ok, _} = timer:apply_after(100, file, del_dir, [Flag]) end.
 
 down(Monitor) -> receive {'DOWN', Monitor, _, _, Reason} -> Reason after ?MS -> error(alive) end.

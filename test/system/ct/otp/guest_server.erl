@@ -28,7 +28,7 @@ handle_cast({witness, Pid}, Count) ->
     {noreply, Count};
 handle_cast({block, Directory}, Count) ->
     ok = file:make_dir(Directory),
-    eventually:eventually(fun() -> prim_file:list_dir(Directory) end, {error, enoent}, 15000),
+    eventually:eventually(fun() -> prim_file:list_dir(Directory) end, {error, enoent}),
     {noreply, Count}.
 
 -spec terminate(term(), integer()) -> term().

@@ -5,7 +5,7 @@
 -export([build/1, supervise/0, erl_call/1, jinterface/1, rebar3_release/1, mix_release/1]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
 -define(MS, 30000).
 
@@ -97,7 +97,7 @@ jinterface(#{class_path := {skip, _} = Skip}) ->
 jinterface(#{class_path := ClassPath, a := A} = Cluster) ->
     Java = node_name("java"),
     Program = start(["java", "-cp", ClassPath, "Service", atom_to_list(Java), cookie()]),
-    eventually(fun() -> binary:match(ring_cluster:log(Program), <<"ready">>) =/= nomatch end, ?MS),
+    eventually(fun() -> binary:match(ring_cluster:log(Program), <<"ready">>) =/= nomatch end),
     in(A, fun() ->
         Child = guest_questions:child(Cluster),
         Ask = fun(Request) -> gen_server:call(Child, Request, ?MS) end,
@@ -123,7 +123,7 @@ mix_release(#{mix := Script} = Cluster) ->
 %% The release connects to the cluster, and becomes a member if that has a ring.
 release(Script, Start, Node, Commands, #{a := A, kind := Kind}) ->
     Program = start(["CODE_LOADING_MODE=interactive" | Script] ++ [Start]),
-    eventually(A, fun() -> rpc:call(Node, init, get_status, []) end, {started, started}, ?MS),
+    eventually(A, fun() -> rpc:call(Node, init, get_status, []) end, {started, started}),
     ok = in(A, fun() -> erpc:call(Node, global, sync, [], ?MS) end),
     [join(Node, A) || Kind =/= plain],
     OsPid = list_to_binary(in(A, fun() -> erpc:call(Node, os, getpid, []) end)),
@@ -131,8 +131,8 @@ release(Script, Start, Node, Commands, #{a := A, kind := Kind}) ->
                    {0, Text} = run(Script ++ Command),
                    {Command, binary:replace(Text, OsPid, <<"PID">>)}
                end || Command <- Commands ++ [["pid"], ["stop"]]],
-    Status = ring_cluster:await_exit(Program, ?MS),
-    eventually(A, fun() -> lists:member(Node, nodes()) end, false, ?MS),
+    Status = ring_cluster:await_exit(Program),
+    eventually(A, fun() -> lists:member(Node, nodes()) end, false),
     [{exit_status, Status} | Answers].
 
 join(Node, Member) ->
@@ -146,7 +146,7 @@ join(Node, Member) ->
         ok = erpc:call(Node, application, set_env, [[{supervisorring, Env}]]),
         {ok, _} = erpc:call(Node, application, ensure_all_started, [supervisorring, permanent]),
         true = erpc:call(Node, ?MODULE, supervise, []),
-        eventually(fun() -> lists:member(Node, ring_view:up(node_name("x"))) end, ?MS)
+        eventually(fun() -> lists:member(Node, ring_view:up(node_name("x"))) end)
     end).
 
 %% Starts the supervisor, which makes the calling node a member.
@@ -160,7 +160,7 @@ start(Words) -> ring_cluster:run("tool", os:find_executable("env"), Words).
 
 run(Words) ->
     Program = start(Words),
-    Status = ring_cluster:await_exit(Program, 2 * ?MS),
+    Status = ring_cluster:await_exit(Program),
     {Status, ring_cluster:log(Program)}.
 
 cookie() ->

@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2]).
+-import(eventually, [eventually/1]).
 -import(wire_kit, [is_well/1, log_size/1, eventually_logged/3, rss_kib/1]).
 
 -define(CHILDREN, 20000).
@@ -36,7 +36,7 @@ init_per_group(Carrier, Config) ->
         eventually:eventually(
             fun() ->
                 proplists:get_value(active, supervisor:count_children({'Elixir.Crowd', Node}))
-            end, ?CHILDREN, 120000)
+            end, ?CHILDREN)
     end),
     Target.
 
@@ -181,7 +181,7 @@ hellos_without_end_keep_nobody_out(Config) ->
     Port = raw_peer:port_of("target"),
     Flooders = [spawn_link(fun() -> flood(Port, Hello) end) || _ <- lists:seq(1, 10)],
     timer:sleep(1000),
-    eventually(fun() -> raw_peer:close(raw_peer:up("target", 'good@127.0.0.1')) =:= ok end, 30000),
+    eventually(fun() -> raw_peer:close(raw_peer:up("target", 'good@127.0.0.1')) =:= ok end),
     [begin unlink(Flooder), exit(Flooder, kill) end || Flooder <- Flooders],
     is_well(Config).
 

@@ -74,7 +74,7 @@ a_burst_waits_for_a_paused_peer(Config) ->
     after os:cmd("kill -CONT " ++ OsPid)
     end,
     Last = fun() -> Sink ! {last, self()}, receive {last, Number} -> Number end end,
-    eventually:eventually(Slow, Last, Count, 30000).
+    eventually:eventually(Slow, Last, Count).
 
 a_message_over_the_limit_fails_alone(Config) ->
     {Beam, [#{node := Node} = X, Y]} = engine_kit:ring(Config, 2, ["--max-message", "64MiB"]),
@@ -115,8 +115,8 @@ a_peer_that_does_not_read_suspends_the_sender(Config) ->
     Produced = fun() -> timer:sleep(300), in(Beam, fun() -> call(observer, produced) end) end,
     ring_cluster:freeze(OsPid),
     Before = try
-                 eventually:eventually(fun() -> Produced() =:= Produced() end, true, 5000),
+                 eventually:eventually(fun() -> Produced() =:= Produced() end, true),
                  Produced()
              after os:cmd("kill -CONT " ++ OsPid)
              end,
-    eventually:eventually(fun() -> Produced() > Before end, true, 5000).
+    eventually:eventually(fun() -> Produced() > Before end, true).

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 -import(engine_kit, [add/1, add/2, call/2]).
 
 -define(SUP, engines).
@@ -33,20 +33,20 @@ groups_and_names_outlast_a_handoff(Config) ->
      || #{peer := _} = Member <- [Beam, Source, Target]],
     [Id | _] = in(Beam, fun() -> engine_kit:held_by(Source) end),
     in(Beam, fun() -> add(Id, [{pg, pg, news}, {global, engine}]), call(Id, heard) end),
-    eventually(Beam, fun() -> length(pg:get_members(news)) end, 1, 5000),
+    eventually(Beam, fun() -> length(pg:get_members(news)) end, 1),
     Publisher = in(Beam, fun() -> spawn(fun() -> publish(1) end) end),
-    eventually(Beam, fun() -> length(call(Id, heard)) > 10 end, true, 5000),
+    eventually(Beam, fun() -> length(call(Id, heard)) > 10 end, true),
     engine_kit:drain(Beam, Source, Id),
     in(Beam, fun() ->
         Moved = length(call(Id, heard)),
-        eventually(fun() -> length(call(Id, heard)) > Moved + 10 end, true, 5000),
+        eventually(fun() -> length(call(Id, heard)) > Moved + 10 end, true),
         Publisher ! {stop, self()},
         Last = receive {last, N} -> N end,
-        eventually(fun() -> gen_server:call({global, engine}, heard) end, lists:seq(1, Last), 5000),
+        eventually(fun() -> gen_server:call({global, engine}, heard) end, lists:seq(1, Last)),
         ok = call(Id, {quit, {pg, pg, news}}),
-        eventually(fun() -> pg:get_members(news) end, [], 5000),
+        eventually(fun() -> pg:get_members(news) end, []),
         ok = supervisorring:terminate_child(?SUP, Id),
-        eventually(fun() -> global:whereis_name(engine) end, undefined, 5000)
+        eventually(fun() -> global:whereis_name(engine) end, undefined)
     end).
 
 publish(N) ->
@@ -73,7 +73,7 @@ names_are_unique_and_callable(Config) ->
         ?assertEqual(lists:seq(1, 50), call(3, {tell_and_ask, {room, 1}, lists:seq(1, 50)})),
         ?assertEqual(noproc, call(3, {tell_and_ask, nobody, [1]})),
         exit(Pid, kill),
-        eventually(fun() -> catch gen_server:call({global, {room, 1}}, heard) end, [], 5000)
+        eventually(fun() -> catch gen_server:call({global, {room, 1}}, heard) end, [])
     end).
 
 sys_suspends_and_resumes(Config) ->
@@ -111,14 +111,14 @@ a_lost_delegate_is_replaced(Config) ->
             _ = sys:get_state(Scope),
             pg:get_members(Scope, {{?SUP, 1}, {pg, pg, news}})
         end,
-        eventually(Advertised, [First], 5000),
+        eventually(Advertised, [First]),
         ok = gen_server:stop(pg),
         exit(First, kill),
         timer:sleep(200),
         {ok, _} = pg:start(pg),
-        eventually(fun() -> length(pg:get_members(news)) end, 1, 5000),
+        eventually(fun() -> length(pg:get_members(news)) end, 1),
         [Member ! {note, again} || Member <- pg:get_members(news)],
-        eventually(fun() -> call(1, heard) end, [again], 5000)
+        eventually(fun() -> call(1, heard) end, [again])
     end).
 
 %% Its children subscribe again on x, and move on to y, while it blocks the :pg scopes of both.
@@ -131,16 +131,16 @@ a_hung_member_stalls_no_subscription(Config) ->
         lists:sort([Pid || Member <- [X, Y], {Pid} <- in(Member, fun() -> ets:tab2list(bus) end)])
     end,
     in(Beam, fun() -> [add(Id, [{pubsub, bus, <<"news">>}]) || Id <- Ids] end),
-    eventually(Beam, Heard, [[]], 5000),
+    eventually(Beam, Heard, [[]]),
     hanging_kit:while_frozen(in(Hung, fun os:getpid/0), fun() ->
         [in(Member, fun() -> hanging_kit:congest(maps:get(node, Hung)) end)
          || Member <- [X, Y]],
-        eventually(fun() -> length(Subscribers()) end, length(Ids), 20000),
-        eventually(Beam, Heard, [[]], 5000),
+        eventually(fun() -> length(Subscribers()) end, length(Ids)),
+        eventually(Beam, Heard, [[]]),
         Before = Subscribers(),
         [engine_kit:drain(Beam, X, Id) || Id <- Ids],
         in(Beam, fun() -> [Pid ! {note, once} || Pid <- Before] end),
-        eventually(Beam, Heard, [[once]], 5000),
+        eventually(Beam, Heard, [[once]]),
         ?assertEqual(Before, Subscribers())
     end).
 

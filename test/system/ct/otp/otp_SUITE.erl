@@ -143,10 +143,10 @@ gen_server_stop_stops_a_child(Config) ->
         Ref = monitor(process, Pid),
         ok = gen_server:stop(Pid),
         ?assertEqual(normal, down(Ref)),
-        eventually:eventually(fun() -> is_integer(gen_server:call({c1, ?NODE}, get)) end, 5000),
+        eventually:eventually(fun() -> is_integer(gen_server:call({c1, ?NODE}, get)) end),
         ?assertNotEqual(Pid, pid_of(?NODE, c1)),
         ok = gen_server:stop({c2, ?NODE}, shutdown, 5000),
-        eventually:eventually(fun() -> is_integer(gen_server:call({c2, ?NODE}, get)) end, 5000),
+        eventually:eventually(fun() -> is_integer(gen_server:call({c2, ?NODE}, get)) end),
         ?assertExit(noproc, gen_server:stop({missing, ?NODE})),
         ?assertExit({{notsup, terminate}, _}, gen_server:stop({my_sup:name(), ?NODE}))
     end).
@@ -156,7 +156,7 @@ sys_asks_the_processes_of_the_program(Config) ->
     in(Config, fun() ->
         Names = erpc:call(?NODE, erlang, registered, []) -- my_sup:ids(),
         Pids = [erpc:call(?NODE, erlang, whereis, [Name]) || Name <- Names],
-        {Micros, _} = timer:tc(fun() ->
+        promptness:within(?AT_ONCE_MS, fun() ->
             [{catch sys:get_state({Name, ?NODE}, 5000), catch sys:get_status({Name, ?NODE}, 5000),
               catch sys:suspend({Name, ?NODE}, 5000)} || Name <- Names]
         end),
@@ -164,7 +164,6 @@ sys_asks_the_processes_of_the_program(Config) ->
                      sys:get_state({list_to_atom(atom_to_list(my_sup:name()) ++ ".ChildManager"),
                                     ?NODE})),
         ?assertEqual(Pids, [erpc:call(?NODE, erlang, whereis, [Name]) || Name <- Names]),
-        ?assert(Micros < ?AT_ONCE_MS * 1000),
         ?assertEqual(pong, net_adm:ping(?NODE))
     end).
 
@@ -240,7 +239,7 @@ a_cut_connection_is_noconnection_and_heals(Config) ->
         ?assertEqual(noconnection, receive {'EXIT', Pid, Why} -> Why after 30000 -> nothing end),
         ?assertMatch({error, {noconnection, _}}, gen_server:receive_response(Waiting, 5000)),
         %% The child was linked to this process, so it has gone as well; its successor is there.
-        eventually:eventually(fun() -> pid_of(?NODE, c5) =/= Pid end, 5000),
+        eventually:eventually(fun() -> pid_of(?NODE, c5) =/= Pid end),
         all_children_answer(?NODE)
     end).
 
@@ -270,7 +269,7 @@ meet(Node, Other, Times) ->
     %% A reply on the old connection would be lost with it, as on a BEAM.
     eventually:eventually(fun() ->
         not lists:member(Other, erpc:call(Node, erlang, nodes, [connected]))
-    end, 5000),
+    end),
     Pid ! {Ref, go},
     {c2, Node} ! {'$gen_call', {Pid, Ref}, {echo, answer}},
     receive
@@ -293,13 +292,13 @@ a_frozen_program_is_dropped_in_time(Config) ->
         true = link(Pid),
         gen_server:call(Pid, get),
         ring_cluster:signal(Program, "STOP"),
-        {Micros, Why} =
-            timer:tc(fun() -> receive {'EXIT', Pid, W} -> W after 30000 -> nothing end end),
+        Why = promptness:within(20000, fun() ->
+            receive {'EXIT', Pid, W} -> W after eventually:deadline_ms() -> nothing end
+        end),
         ring_cluster:signal(Program, "CONT"),
         ?assertEqual(noconnection, Why),
         ?assertEqual([noconnection, noconnection], [down(Ref) || Ref <- Refs]),
-        ?assert(Micros < 20000000),
-        eventually:eventually(fun() -> net_adm:ping(Node) =:= pong end, 10000)
+        eventually:eventually(fun() -> net_adm:ping(Node) =:= pong end)
     end),
     ring_cluster:kill(Program),
     ring_cluster:stop_beam(Beam).
@@ -314,27 +313,25 @@ a_frozen_beam_is_dropped_in_time(Config) ->
     OsPid = in(Beam, fun os:getpid/0),
     [Pid, ByName] = [in(Beam, fun() -> whereis(Name) end) || Name <- [rex, net_kernel]],
     in(Config, fun() ->
-        eventually:eventually(fun() -> is_list(gen_server:call({w1, Node}, told)) end, 10000),
+        eventually:eventually(fun() -> is_list(gen_server:call({w1, Node}, told)) end),
         Ref = gen_server:call({w1, Node}, {monitor, Pid}),
         NameRef = gen_server:call({w1, Node}, {monitor, {net_kernel, Frozen}}),
         ok = gen_server:call({w1, Node}, {link, ByName}),
         timer:sleep(5000),
         ?assertEqual([], gen_server:call({w1, Node}, told)),
         os:cmd("kill -STOP " ++ OsPid),
-        {Micros, ok} = timer:tc(fun() ->
-            eventually:eventually(fun() -> length(gen_server:call({w1, Node}, told)) end, 3,
-                                    15000)
-        end),
+        {Micros, ok} = timer:tc(promptness, within, [20000, fun() ->
+            eventually:eventually(fun() -> length(gen_server:call({w1, Node}, told)) end, 3)
+        end]),
         os:cmd("kill -CONT " ++ OsPid),
         ?assertEqual(lists:sort([{'DOWN', Ref, process, Pid, noconnection},
                                  {'DOWN', NameRef, process, {net_kernel, Frozen}, noconnection},
                                  {'EXIT', ByName, noconnection}]),
                      lists:sort(gen_server:call({w1, Node}, told))),
         ct:log("given up after ~p ms", [Micros div 1000]),
-        ?assert(Micros > 2500000),
-        ?assert(Micros < 20000000)
+        ?assert(Micros > 2500000)
     end),
-    eventually:eventually(Beam, fun() -> net_adm:ping(Node) end, pong, 10000),
+    eventually:eventually(Beam, fun() -> net_adm:ping(Node) end, pong),
     ?assertMatch({match, _},
                  re:run(ring_cluster:log(Program), "frozen_beam@127.0.0.1.*silent for 4")),
     ring_cluster:kill(Program),
@@ -346,7 +343,7 @@ a_program_that_was_held_up_keeps_its_connections(Config) ->
     #{node := DevNode} = proplists:get_value(beam, Config),
     #{node := Node} = Program = watcher("held_up", ["--tick-time", "2"], DevNode),
     in(Config, fun() ->
-        eventually:eventually(fun() -> is_list(gen_server:call({w1, Node}, told)) end, 10000),
+        eventually:eventually(fun() -> is_list(gen_server:call({w1, Node}, told)) end),
         gen_server:call({w1, Node}, {monitor, self()}),
         ring_cluster:signal(Program, "STOP"),
         timer:sleep(4000),

@@ -21,4 +21,4 @@ init_per_testcase(_Case, Config) ->
 
 all_children_answer(Node) ->
     eventually:eventually(fun() -> [true = is_integer(gen_server:call({Id, Node}, get))
-                                      || Id <- my_sup:ids()], ok end, ok, 15000).
+                                      || Id <- my_sup:ids()], ok end, ok).

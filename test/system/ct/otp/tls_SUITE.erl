@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/4]).
+-import(eventually, [eventually/1, eventually/3]).
 -import(tls_kit, [beam_flags/1, issue/4, options/4]).
 
 -define(NODE, 'cpp1@127.0.0.1').
@@ -39,7 +39,7 @@ start_program(Name, File) ->
 
 %% The first TLS of a BEAM on a busy machine can take longer than its connection may.
 connects(Beam, Node) ->
-    eventually(Beam, fun() -> net_adm:ping(Node) end, pong, 10000).
+    eventually(Beam, fun() -> net_adm:ping(Node) end, pong).
 
 %% Together
 
@@ -48,14 +48,14 @@ a_ring_of_beams_and_programs(Config) ->
     File = proplists:get_value(good, Config),
     #{node := Node} = Beam = ring_cluster:start_dropin("beam1", #{}, beam_flags(File)),
     ring_cluster:legacy_modules(Beam),
-    eventually(Beam, fun ring_cluster:is_ready/0, true, 10000),
+    eventually(Beam, fun ring_cluster:is_ready/0, true),
     {ok, _} = in(Beam, fun() -> ?SUP:start() end),
     Sup = ["--supervisor", lists:concat(["'", ?SUP, "'='", ?SUP, "'@", Node]), "--tls", File],
     Programs = [ring_cluster:start_ringnode(Name, ["--join", atom_to_list(Join) | Sup])
                 || {Name, Join} <- [{"cpp1", Node}, {"cpp2", ?NODE}]],
     dropin_kit:await_up([Beam]),
     Members = [Beam | Programs],
-    eventually(Beam, fun() -> ring_view:up(node()) end, [N || #{node := N} <- Members], 15000),
+    eventually(Beam, fun() -> ring_view:up(node()) end, [N || #{node := N} <- Members]),
     dropin_kit:await_one_of_each(Beam, Members),
     {0, Status} = ring_cluster:command(?NODE, ["status", "--tls", File]),
     ?assertMatch({match, _}, re:run(Status, "3 up"), Status).
@@ -72,7 +72,7 @@ one_version(Config, Version) ->
     File = certificates:options(Dir, [{versions, [Version]}]),
     #{node := Node} = Beam = start_beam("dev", File),
     _ = ring_cluster:start_ringnode("cpp1", ["--tls", File | my_sup:arguments(Node)]),
-    eventually(Beam, fun() -> gen_server:call({c1, ?NODE}, get) end, 0, 20000),
+    eventually(Beam, fun() -> gen_server:call({c1, ?NODE}, get) end, 0),
     _ = start_program("cpp2", File),
     connects(Beam, 'cpp2@127.0.0.1'),
     %% More than a record of TLS holds, and more than is read at once
@@ -88,7 +88,7 @@ new_keys_lose_no_message(Config) ->
     Programs = [ring_cluster:start_ringnode(Name, ["--tls", File | my_sup:arguments(Node)])
                 || Name <- ["cpp1", "cpp2"]],
     [begin
-         eventually(Beam, fun() -> gen_server:call({c1, To}, get) end, 0, 20000),
+         eventually(Beam, fun() -> gen_server:call({c1, To}, get) end, 0),
          ?assertEqual(20000, in(Beam, fun() -> increment_by_many({c1, To}) end)),
          ?assertEqual(nomatch, string:find(ring_cluster:log(Program), "lost the connection"))
      end || #{node := To} = Program <- Programs].
@@ -122,8 +122,7 @@ refused_by(Program, Beam, Line) ->
     eventually(fun() ->
         pang = in(Beam, fun() -> net_adm:ping(?NODE) end),
         has_line(Program, "a connection from 127.0.0.1:[0-9]+ failed: .*" ++ Line)
-    end, 10000),
-    show(Beam, Program).
+    end).
 
 %% Then of those whom the program calls.
 
@@ -140,22 +139,16 @@ at_one_of_another_host(Config) ->
 not_called(Config, File, Line) ->
     not_called_by(Config, start_beam("dev", File), Line).
 
-not_called_by(Config, #{node := Node} = Beam, Line) ->
+not_called_by(Config, #{node := Node}, Line) ->
     Program = ring_cluster:start_ringnode("cpp1", ["--tls", proplists:get_value(good, Config)
                                                    | my_sup:arguments(Node)]),
-    await_line(Program, "no connection to '" ++ atom_to_list(Node) ++ "': .*" ++ Line),
-    show(Beam, Program).
+    await_line(Program, "no connection to '" ++ atom_to_list(Node) ++ "': .*" ++ Line).
 
 await_line(Program, Pattern) ->
-    eventually(fun() -> has_line(Program, Pattern) end, 10000).
+    eventually(fun() -> has_line(Program, Pattern) end).
 
 has_line(Program, Pattern) ->
     re:run(ring_cluster:log(Program), Pattern) =/= nomatch.
-
-%% What either side says, into the case's log.
-show(Beam, Program) ->
-    dropin_kit:log_lines(beam, Beam),
-    ct:log("~ts", [ring_cluster:log(Program)]).
 
 %% It is told nothing, not even the node's name.
 without_tls(Config) ->

@@ -6,7 +6,7 @@
 
 -import(hosts_kit, [enter/4, programs/3, settled/1]).
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/3]).
+-import(eventually, [eventually/1, eventually/2]).
 
 suite() -> [{timetrap, {seconds, 180}}].
 
@@ -52,7 +52,7 @@ only_operators_have_a_node_leave_or_drain(Config) ->
     eventually_logged(Member, ["refused supervisorring:leave/1", "from 10.77.0.3"]),
     ?assertMatch({0, _}, command(Config, 1, Node, ["undrain"])),
     ?assertMatch({0, _}, command(Config, 2, Node, ["leave"])),
-    ?assertEqual(0, ring_cluster:await_exit(Program, 20000)).
+    ?assertEqual(0, ring_cluster:await_exit(Program)).
 
 who_tries_cookies_is_refused_for_a_while(Config) ->
     #{node := Node} = Member = member(Config, []),
@@ -60,11 +60,11 @@ who_tries_cookies_is_refused_for_a_while(Config) ->
     Guess = fun() -> erlang:set_cookie(Node, guess), [pang = net_adm:ping(Node)
                                                       || _ <- lists:seq(1, 50)] end,
     Refused = ["10.77.0.3 came with a wrong cookie 100 times in 10 s"],
-    eventually(fun() -> in(Guesser, Guess), lines(Member, Refused) =/= [] end, 60000),
+    eventually(fun() -> in(Guesser, Guess), lines(Member, Refused) =/= [] end),
     eventually(fun() -> in(Guesser, fun() ->
         erlang:set_cookie(Node, erlang:get_cookie()),
         net_adm:ping(Node)
-    end) end, pong, 20000).
+    end) end, pong).
 
 %% A C node on the first host, in a ring of its own.
 member(Config, Options) ->
@@ -81,10 +81,10 @@ command(Config, Host, Node, [Command | Args]) ->
     Program = enter(proplists:get_value(net, Config), Host, "command",
                     [ring_cluster:executable(), Command, "--name", atom_to_list(Node),
                      "--cookie-file", ring_cluster:cookie_file() | Args]),
-    {ring_cluster:await_exit(Program, 30000), ring_cluster:log(Program)}.
+    {ring_cluster:await_exit(Program), ring_cluster:log(Program)}.
 
 eventually_logged(Member, Parts) ->
-    eventually(fun() -> lines(Member, Parts) =/= [] end, 20000).
+    eventually(fun() -> lines(Member, Parts) =/= [] end).
 
 lines(#{program := Program}, Parts) ->
     [Line || Line <- string:lexemes(binary_to_list(ring_cluster:log(Program)), "\n"),

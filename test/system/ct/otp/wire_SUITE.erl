@@ -82,12 +82,10 @@ a_wrong_cookie_is_one_line(Config) ->
 %% A byte every 200 ms: the deadline is that of the whole handshake.
 a_dripping_handshake_ends_at_the_deadline(Config) ->
     Socket = raw_peer:connect("target"),
-    Start = erlang:monotonic_time(millisecond),
     Packet = iolist_to_binary(raw_peer:packet(binary:copy(<<$N>>, 200))),
     Dripper = spawn_link(fun() -> drip(Socket, Packet) end),
-    is_well(Config),
-    ?assert(raw_peer:closed(Socket, 15000)),
-    ?assert(erlang:monotonic_time(millisecond) - Start < 9000),
+    %% The last byte would come after 40 s.
+    promptness:within(9000, fun() -> is_well(Config), ?assert(raw_peer:closed(Socket, 35000)) end),
     unlink(Dripper),
     exit(Dripper, kill).
 

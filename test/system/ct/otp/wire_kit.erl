@@ -5,7 +5,7 @@
 -export([answer/2, eventually_logged/3, is_well/1, log_size/1, rss_kib/1, start_target/3]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2]).
+-import(eventually, [eventually/1]).
 
 %% Below the 5 s of gen_server:call/2, far above a round trip on a slow machine.
 -define(AT_ONCE_MS, 4000).
@@ -33,8 +33,7 @@ speak(tls, Private) ->
 %% A new connection, an old one and every child are served at once.
 is_well(Config) ->
     #{node := Node} = proplists:get_value(program, Config),
-    {Micros, pong} = in(Config, fun() -> timer:tc(fun() -> net_adm:ping(Node) end) end),
-    ?assert(Micros < ?AT_ONCE_MS * 1000),
+    pong = in(Config, fun() -> promptness:within(?AT_ONCE_MS, fun() -> net_adm:ping(Node) end) end),
     Fresh = raw_peer:up("target", 'fresh@127.0.0.1'),
     Pid = raw_peer:pid('fresh@127.0.0.1', 1),
     Ref = raw_peer:ref('fresh@127.0.0.1', 1),
@@ -45,12 +44,13 @@ is_well(Config) ->
     in(Config, fun() ->
         eventually:eventually(fun() -> [true = is_integer(gen_server:call({Id, Node}, get))
                                           || Id <- my_sup:ids()], ok end,
-                                ok, 15000)
+                                ok)
     end).
 
 %% What the program's processes send on their own account (hello, gossip) comes in between.
 answer(Socket, Ref) ->
-    case raw_peer:recv_frame(Socket, ?AT_ONCE_MS) of
+    Receive = fun() -> raw_peer:recv_frame(Socket, eventually:deadline_ms()) end,
+    case promptness:within(?AT_ONCE_MS, Receive) of
         {error, _} = Error -> Error;
         {_, {Ref, _}} = Answer -> Answer;
         {_, _} -> answer(Socket, Ref)
@@ -73,5 +73,5 @@ eventually_logged(Config, Before, Parts) ->
         [Line || Line <- string:lexemes(binary_to_list(Text), "\n"),
                  lists:all(fun(Part) -> string:find(Line, Part) =/= nomatch end, Parts)]
     end,
-    eventually(fun() -> Lines() =/= [] end, 20000),
+    eventually(fun() -> Lines() =/= [] end),
     Lines().

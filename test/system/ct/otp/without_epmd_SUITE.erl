@@ -5,7 +5,7 @@
 
 -compile([export_all, nowarn_export_all]).
 
--import(eventually, [eventually/2, eventually/4]).
+-import(eventually, [eventually/1, eventually/3]).
 
 all() ->
     [a_ring_without_epmd, a_ring_with_one_who_uses_epmd].
@@ -23,11 +23,11 @@ a_ring_without_epmd(Config) ->
         ring_cluster:start_dropin({"beam1", Site}, #{},
                                   ["-start_epmd", "false", "-erl_epmd_port", Port,
                                    "-kernel", "inet_dist_use_interface", "{127,0,0,2}"]),
-    eventually(Member, fun ring_cluster:is_ready/0, true, 10000),
+    eventually(Member, fun ring_cluster:is_ready/0, true),
     _ = program('cpp1@127.0.0.3', Config, [Beam]),
     _ = program('cpp2@127.0.0.4', Config, ['cpp1@127.0.0.3']),
     eventually(Member, fun() -> ring_view:up(node()) end,
-               [Beam, 'cpp1@127.0.0.3', 'cpp2@127.0.0.4'], 15000),
+               [Beam, 'cpp1@127.0.0.3', 'cpp2@127.0.0.4']),
     [await_status(Node, Config, "3 of 3 up") || Node <- ['cpp1@127.0.0.3', 'cpp2@127.0.0.4']],
     ok = ring_cluster:start_epmd().
 
@@ -51,4 +51,4 @@ await_status(Node, Config, Text) ->
         {0, Status} = ring_cluster:command(Node, ["status", "--node-port",
                                                   proplists:get_value(port, Config)]),
         string:find(Status, Text) =/= nomatch
-    end, 15000).
+    end).

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(MS, 30000).
 
@@ -25,13 +25,13 @@ a_server_waits_with_its_queue(_Config) ->
         supervisorring:cast(games, 1, 1),
         Pid ! 10,
         define_game(),
-        eventually(fun count/0, 11, ?MS),
+        eventually(fun count/0, 11),
         Timer = [{'after', 0}, {attempts, 1}],
         run_and_reload(fun(_) ->
             supervisorring_server:schedule(tick, 100, Timer),
             unload(game)
         end),
-        eventually(fun count/0, 111, ?MS),
+        eventually(fun count/0, 111),
         ?assertEqual(Pid, call(fun(_) -> self() end))
     end).
 
@@ -75,7 +75,7 @@ a_call_ends_the_backoff_of_a_child(_Config) ->
              {ok, Pid} = supervisorring:ensure_started(games, room(1)),
              unload(room),
              exit(Pid, kill),
-             eventually(fun backs_off_for_lack_of_code/0, true, ?MS),
+             eventually(fun backs_off_for_lack_of_code/0, true),
              define_room(),
              First()
          end || First <- [fun() -> ?assertEqual(0, call(get)) end,
@@ -102,9 +102,9 @@ a_handoff_does_not_skip_migrate(_Config) ->
         ok = supervisorring:drain(),
         Id
     end),
-    eventually(fun() -> dropin_kit:lines(A, "undef") =/= [] end, true, ?MS),
+    eventually(fun() -> dropin_kit:lines(A, "undef") =/= [] end, true),
     in(A, fun define_room/0),
-    eventually(A, fun() -> catch node(supervisorring:whereis(games, Id)) end, Target, ?MS),
+    eventually(A, fun() -> catch node(supervisorring:whereis(games, Id)) end, Target),
     ?assertEqual(7, in(A, fun() -> supervisorring:call(games, Id, get) end)).
 
 with_server(Test) ->
@@ -140,7 +140,7 @@ run_and_reload(Fun) ->
     Handler = call(fun(_) -> self() end),
     Caller = server_kit:spawn_callers(1, fun(_) -> call(Fun) end),
     eventually(fun() -> process_info(Handler, current_function) end,
-               {current_function, {timer, sleep, 1}}, ?MS),
+               {current_function, {timer, sleep, 1}}),
     define_game(),
     server_kit:await(Caller).
 

@@ -7,8 +7,9 @@
 
 -import(ring_cluster, [in/2, node_name/1]).
 -import(scripted_kit,
-        [each/3, each/4, eventually/2, flag/0, kill/1, new_id/1, pid/1, result/1, run/2, stored/1,
+        [each/3, each/4, flag/0, kill/1, new_id/1, pid/1, result/1, run/2, stored/1,
          sup/2]).
+-import(eventually, [eventually/2]).
 
 -define(MS, 60000).
 
@@ -315,10 +316,9 @@ rows_move_with_their_servers(_Config) ->
     Callers = in(A, fun() -> lists:map(Start, lists:seq(1, 12)) end),
 
     B = ring_cluster:start_dropin("b", #{join => [node_name("a")]}),
-    eventually:eventually(B, fun ring_cluster:is_ready/0, true, ?MS),
+    eventually:eventually(B, fun ring_cluster:is_ready/0, true),
     server_kit:supervise(B, Options),
-    eventually:eventually(A, fun() -> ring_view:running(moving, [node_name("b")]) =/= [] end, true,
-                          ?MS),
+    eventually:eventually(A, fun() -> ring_view:running(moving, [node_name("b")]) =/= [] end, true),
     ok = in(B, fun supervisorring:leave/0),
 
     in(A, fun() ->
@@ -353,7 +353,7 @@ beside_last_release(Root) ->
     Holders = fun() -> lists:usort([node(supervisorring:whereis(mixed, Id)) || Id <- Ids]) end,
     Change = [{delete, log, 1}, {put, log, 3, z}, {range, log, #{}}],
     in(A, fun() -> [?assertEqual([ok, ok, [{2, y}, {3, z}]], rows(Id, Change)) || Id <- Ids] end),
-    eventually:eventually(A, Holders, [node_name("a"), node_name("old")], ?MS),
+    eventually:eventually(A, Holders, [node_name("a"), node_name("old")]),
     in(A, fun() -> [rows(Id, [{put, log, 4, w}]) || Id <- Ids] end),
 
     ok = in(Old, fun supervisorring:leave/0),

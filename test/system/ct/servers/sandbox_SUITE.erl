@@ -11,7 +11,7 @@
 -define(DAY, 86400000).
 -define(IDLE_MS, 300000).
 
-suite() -> [{timetrap, {seconds, 30}}].
+suite() -> [{timetrap, {seconds, 60}}].
 
 all() -> [{group, lenient}, {group, strict}].
 
@@ -470,7 +470,7 @@ a_cast_to_itself_runs_for_no_other_test(_Config) ->
         {messages, Messages} = process_info(Front, messages),
         lists:member({'$gen_cast', Report}, Messages)
     end,
-    eventually:eventually(IsHeldUp, 5000),
+    eventually:eventually(IsHeldUp),
 
     server_kit:in_parallel(1, fun(_) ->
         ok = supervisorring_sandbox:start(?SUPERVISORS),

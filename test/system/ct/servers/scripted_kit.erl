@@ -3,12 +3,13 @@
 -module(scripted_kit).
 -include_lib("stdlib/include/assert.hrl").
 
--export([async/1, await_notes/2, await_passivation/1, each/3, each/4, eventually/2,
+-export([async/1, await_notes/2, await_passivation/1, each/3, each/4,
          evict/1, figures/1, flag/0, init_per_group/2, init_per_suite/1, keyed/3, kill/1, new_id/1,
          occupy/2, pid/1, result/1, ring/3, run/2, send/2, send/3, set/1, stored/1, sup/2]).
 
 -import(ring_cluster, [in/2, node_name/1]).
 -import(server_kit, [in_parallel/2]).
+-import(eventually, [eventually/2]).
 
 -define(KINDS, [{erlang, scripted_server, "a"}, {elixir, 'Elixir.ScriptedServer', "a"},
                 {beside, scripted_worker, "a"}, {c_node, scripted_worker, "x"}]).
@@ -140,5 +141,3 @@ on_host({Sup, _} = Id, OnRing, InSandbox) ->
         none -> OnRing();
         Sandbox -> InSandbox({Sup, Id}, Sandbox)
     end.
-
-eventually(Fun, Expected) -> eventually:eventually(Fun, Expected, ?MS).

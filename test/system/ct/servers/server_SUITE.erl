@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 -import(server_kit, [supervise/2, in_parallel/2, miscounted/2]).
 -import(server_kit, [kill/2]).
 
@@ -67,7 +67,7 @@ the_first_request_activates(Config) ->
              ?assertEqual(5, call(lasting, Id, get)),
              ?assertEqual(5, supervisorring:call(lasting, Id, get, [{consistent, true}])),
              ok = supervisorring:cast(lasting, {cast, Id}, {add, 7}),
-             eventually(fun() -> call(lasting, {cast, Id}, get) end, 7, 5000)
+             eventually(fun() -> call(lasting, {cast, Id}, get) end, 7)
          end || Id <- ids(first)]
     end).
 
@@ -105,7 +105,7 @@ requests_that_race_with_passivation_count_once(Config) ->
         end,
         Instances = lists:usort(lists:append(in_parallel(16, Send))),
         ?assert(length(Instances) > 32),
-        [eventually(fun() -> call(idle, {race, N}, get) end, 50, 10000) || N <- lists:seq(1, 16)]
+        [eventually(fun() -> call(idle, {race, N}, get) end, 50) || N <- lists:seq(1, 16)]
     end).
 
 %% On a slow member, each instance was passivated before the call that had activated it arrived.
@@ -178,7 +178,7 @@ a_client_calls(_Config) ->
              timer:sleep(40),
              ?assertEqual(2, call(idle, Id, {add, 1})),
              ok = supervisorring:cast(idle, {cast, Id}, {add, 7}),
-             eventually(fun() -> call(idle, {cast, Id}, get) end, 7, 5000)
+             eventually(fun() -> call(idle, {cast, Id}, get) end, 7)
          end || Id <- ids(client)]
     end).
 
@@ -221,7 +221,7 @@ queued_requests_share_one_write(_Config) ->
         Pid = supervisorring:whereis(lasting, 1),
         erlang:suspend_process(Pid),
         Callers = server_kit:spawn_callers(50, fun(_) -> call(lasting, 1, {add, 1}) end),
-        eventually(fun() -> element(2, process_info(Pid, message_queue_len)) end, 50, 9000),
+        eventually(fun() -> element(2, process_info(Pid, message_queue_len)) end, 50),
         %% The first write does not wait for the others, and lasts until they have all run.
         Port = whereis(supervisorring_port),
         erlang:suspend_process(Port),
@@ -229,7 +229,7 @@ queued_requests_share_one_write(_Config) ->
         erlang:trace_pattern(Handler, true, [call_count]),
         gen_server:send_request(Pid, get),
         erlang:resume_process(Pid),
-        eventually(fun() -> erlang:trace_info(Handler, call_count) end, {call_count, 51}, 9000),
+        eventually(fun() -> erlang:trace_info(Handler, call_count) end, {call_count, 51}),
         erlang:resume_process(Port),
         ?assertEqual(lists:seq(1, 50), lists:sort(server_kit:await(Callers))),
         ?assertEqual({call_count, 2}, erlang:trace_info(Checkpoint, call_count))
@@ -255,11 +255,11 @@ a_module_and_a_class_take_over_from_each_other(Config) ->
         lists:usort([catch node(supervisorring:whereis(lasting, Id)) || Id <- Ids])
     end,
     Native = server_kit:c_node("x", ["a"], [lasting], [], Config),
-    eventually(Beam, Holders, [node_name("a"), node_name("x")], 20000),
+    eventually(Beam, Holders, [node_name("a"), node_name("x")]),
     ?assertEqual([1 || _ <- Ids], in(Beam, Keyed)),
     ring_cluster:signal(Native, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(Native, 30000)),
-    eventually(Beam, Holders, [node_name("a")], 20000),
+    ?assertEqual(0, ring_cluster:await_exit(Native)),
+    eventually(Beam, Holders, [node_name("a")]),
     ?assertEqual([1 || _ <- Ids], in(Beam, Keyed)),
     in(Beam, fun() -> adder ! stop end),
     Replies = move_kit:answer(Beam, Load),
@@ -350,4 +350,4 @@ ids(Tag) -> [{Tag, N} || N <- lists:seq(1, 8)].
 
 call(Sup, Id, Request) -> supervisorring:call(Sup, Id, Request, 20000).
 
-await_passivation() -> eventually(fun() -> supervisorring:which_children(idle) end, [], 10000).
+await_passivation() -> eventually(fun() -> supervisorring:which_children(idle) end, []).

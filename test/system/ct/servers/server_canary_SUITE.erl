@@ -43,7 +43,7 @@ a_renamed_module_takes_over(_Config) ->
     Supervise(B, new_name),
     ok = in(A, fun() -> supervisorring:drain([]) end),
     Hosts = fun() -> [node(Pid) || {_, Pid, _, _} <- supervisorring:which_children(renamed)] end,
-    eventually:eventually(B, Hosts, lists:duplicate(20, node_name("b")), ?MS),
+    eventually:eventually(B, Hosts, lists:duplicate(20, node_name("b"))),
     ?assertEqual([2], in(B, Add)).
 
 ring(Env, Flags, Config) ->
@@ -65,7 +65,7 @@ check({A, B, Y}) ->
         [newer_state_counts(Sup, Stable) || {Sup, _, Stable, _} <- ?SUPS]
     end),
     ring_cluster:signal(Y, "TERM"),
-    ?assertEqual(0, ring_cluster:await_exit(Y, ?MS)),
+    ?assertEqual(0, ring_cluster:await_exit(Y)),
     ok = in(B, fun() -> application:stop(supervisorring) end),
     in(A, fun() -> lists:foreach(fun newer_state_is_left_alone/1, Newer) end).
 
@@ -84,7 +84,7 @@ newer_state_counts(Sup, Stable) ->
     Id = import(Sup, Stable, 2, #{count => 0, padding => <<"new">>}),
     Add = fun() ->
         Counts = server_kit:in_parallel(4, fun(_) -> call(Sup, Id, {add, 1}) end),
-        eventually:eventually(fun() -> supervisorring:which_children(Sup) end, [], ?MS),
+        eventually:eventually(fun() -> supervisorring:which_children(Sup) end, []),
         Counts
     end,
     ?assertEqual(lists:seq(1, 8), lists:sort(Add() ++ Add())),
@@ -108,6 +108,6 @@ await_stored(Sup, Id, Version, State) ->
             {ok, {Record, _Rows}} -> lists:sublist(tuple_to_list(binary_to_term(Record)), 3, 2);
             Other -> Other
         end
-    end, [Version, State], ?MS).
+    end, [Version, State]).
 
 call(Sup, Id, Request) -> supervisorring:call(Sup, Id, Request, ?MS).

@@ -9,9 +9,10 @@
 -import(ring_cluster, [in/2, node_name/1]).
 -import(server_kit, [in_parallel/2]).
 -import(scripted_kit,
-        [async/1, await_notes/2, await_passivation/1, each/3, each/4, eventually/2, evict/1,
+        [async/1, await_notes/2, await_passivation/1, each/3, each/4, evict/1,
          figures/1, flag/0, keyed/3, kill/1, new_id/1, occupy/2, pid/1, result/1, run/2, send/2,
          send/3, set/1, stored/1, sup/2]).
+-import(eventually, [eventually/2]).
 
 -define(MS, 30000).
 

@@ -6,8 +6,8 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(scripted_kit,
-        [each/3, each/4, new_id/1, run/2, pid/1, stored/1, flag/0, set/1, async/1, await_notes/2,
-         eventually/2]).
+        [each/3, each/4, new_id/1, run/2, pid/1, stored/1, flag/0, set/1, async/1, await_notes/2]).
+-import(eventually, [eventually/2]).
 
 -define(KINDS, [erlang, elixir, beside, c_node]).
 -define(CALLS, 100).

@@ -40,7 +40,7 @@ creation_of_a_key() ->
         receive {trace, _, _, {'$gen_call', _, {'$request', Seen, _, _, _, {add, 1}}}} -> Seen end
     end),
     ring_cluster:stop_since(Mark),
-    eventually:eventually(fun ring_cluster:epmd_names/0, [], 15000),
+    eventually:eventually(fun ring_cluster:epmd_names/0, []),
     <<131, 90, _Words:16, 119, Size, _Node:Size/binary, Creation:32, _/binary>> =
         term_to_binary(Key, [{minor_version, 2}]),
     Creation.
@@ -77,7 +77,7 @@ start("x", _Env, Args, Config) ->
 start(Name, Env, _Args, _Config) ->
     Join = [node_name(Other) || Other <- ["a"], Other =/= Name],
     Member = ring_cluster:start_dropin(Name, Env#{join => Join, partitions => quorum}),
-    eventually:eventually(Member, fun ring_cluster:is_ready/0, true, 30000),
+    eventually:eventually(Member, fun ring_cluster:is_ready/0, true),
     server_kit:supervise(Member, [{name, ?SUP}, {on_demand, tally_server}, {passivate_after, 200}]),
     Member.
 

@@ -4,7 +4,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 init_per_suite(Config) ->
     [{workers, cpp_workers:compile("test/system/ct/workers/server_worker.cpp", [])} | Config].
@@ -23,14 +23,14 @@ c_node(Name, Join, Sups, Args, Config) ->
 
 await_owners(Beam, Sup, Names) ->
     Owners = fun() -> lists:usort([catch supervisorring:find(Sup, N) || N <- lists:seq(1, 64)]) end,
-    eventually(Beam, Owners, lists:sort(lists:map(fun ring_cluster:node_name/1, Names)), 30000),
-    [eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0, 30000)
+    eventually(Beam, Owners, lists:sort(lists:map(fun ring_cluster:node_name/1, Names))),
+    [eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0)
      || Name <- Names].
 
 %% Stores that record for each id. The store refuses while a view changes.
 import(Sup, Ids, Record) ->
     Import = {import, [{state, {Sup, Id}, Record} || Id <- Ids], false},
-    eventually(fun() -> element(1, supervisorring:store(Import)) end, ok, 30000).
+    eventually(fun() -> element(1, supervisorring:store(Import)) end, ok).
 
 %% Makes a call whose reply is remembered for only a second, and returns the server's pid.
 call_briefly(Sup, Id, Request) ->

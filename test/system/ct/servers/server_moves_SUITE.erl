@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 
 -define(TOO_LARGE, 1100000).
 -define(RINGS, [{beam, beam, embedded}, {c_node, c_node, embedded}, {beside, beside, embedded},
@@ -112,7 +112,7 @@ requests_count_once_and_in_order(Config) ->
         [begin drain([]), undrain(), timer:sleep(300) end || _ <- lists:seq(1, 4)],
         [Pid ! stop || {Pid, _} <- Senders],
         Sent = server_kit:await(Senders),
-        eventually(fun() -> [call(plain, Id, get) || Id <- Ids] end, Sent, 20000)
+        eventually(fun() -> [call(plain, Id, get) || Id <- Ids] end, Sent)
     end).
 
 send(Id, Sender, Number) ->
@@ -148,10 +148,10 @@ servers_stay_while_no_target_can_load_them(Config) ->
             #{doing := Doing} = dropin_kit:ask(node_name("b"), explain, [plain, Id]),
             string:find(Doing, "bad_state") =/= nomatch
         end,
-        [eventually(fun() -> IsRefused(Id) end, true, 20000) || Id <- Ids],
+        [eventually(fun() -> IsRefused(Id) end, true) || Id <- Ids],
         ?assertEqual([2], lists:usort([call(plain, Id, {add, 1}) || Id <- Ids])),
         SetVersion(2),
-        eventually(fun() -> on_b(plain) end, [], 40000),
+        eventually(fun() -> on_b(plain) end, []),
         ?assertEqual([2], lists:usort([call(plain, Id, get) || Id <- Ids]))
     end).
 
@@ -198,14 +198,14 @@ owned_by_b(Sup, Tag) ->
 activate_on_b(Sup, Tag, Count) ->
     Ids = lists:sublist(owned_by_b(Sup, Tag), Count),
     [1 = call(Sup, Id, {add, 1}) || Id <- Ids],
-    eventually(fun() -> Ids -- on_b(Sup) end, [], 20000),
+    eventually(fun() -> Ids -- on_b(Sup) end, []),
     Ids.
 
 on_b(Sup) -> [Id || {Id, _, _, _} <- supervisor:which_children({Sup, node_name("b")})].
 
 drain(Options) ->
     ok = supervisorring:drain([{node, node_name("b")} | Options]),
-    eventually(fun() -> on_b(plain) ++ on_b(timed) ++ owned_by_b(plain, any) end, [], 30000).
+    eventually(fun() -> on_b(plain) ++ on_b(timed) ++ owned_by_b(plain, any) end, []).
 
 %% A call is served on b only when the members have agreed that it owns children again.
 undrain() ->
@@ -215,4 +215,4 @@ undrain() ->
         call(Sup, Id, {add, 1}),
         lists:member(Id, on_b(Sup))
     end,
-    [eventually(fun() -> Serves(Sup) end, true, 30000) || Sup <- [plain, timed]].
+    [eventually(fun() -> Serves(Sup) end, true) || Sup <- [plain, timed]].

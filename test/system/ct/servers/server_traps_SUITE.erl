@@ -7,7 +7,8 @@
 
 -import(scripted_kit,
         [each/3, each/4, new_id/1, sup/2, run/2, keyed/3, kill/1, stored/1, pid/1, send/2, result/1,
-         occupy/2, flag/0, set/1, await_passivation/1, eventually/2, figures/1]).
+         occupy/2, flag/0, set/1, await_passivation/1, figures/1]).
+-import(eventually, [eventually/2]).
 -import(messages_kit, [scripted/3]).
 
 -define(MS, 30000).

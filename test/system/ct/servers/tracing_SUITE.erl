@@ -6,7 +6,8 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(scripted_kit, [each/3, each/4, sup/2, new_id/1, run/2, eventually/2]).
+-import(scripted_kit, [each/3, each/4, sup/2, new_id/1, run/2]).
+-import(eventually, [eventually/2]).
 
 -define(KINDS, [erlang, elixir, beside, c_node]).
 -define(MS, 30000).

@@ -7,7 +7,7 @@
 
 -import(dropin_kit, [supervisor/1, start/3, fake/2, lines/2]).
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/3]).
+-import(eventually, [eventually/1, eventually/2]).
 
 -define(SUP, 'Elixir.BeamSup').
 
@@ -80,7 +80,7 @@ a_program_for_another_cpu_is_named(Config) ->
     ok = file:write_file(File, <<Head/binary, 1:16/little, Rest/binary>>),
     ok = file:change_mode(File, 8#755),
     Beam = start(Config, File, #{}),
-    eventually(fun() -> lines(Beam, "not built for this CPU") =/= [] end, true, 20000).
+    eventually(fun() -> lines(Beam, "not built for this CPU") =/= [] end, true).
 
 noise_is_not_taken_for_a_program(Config) ->
     Beam = start(Config, fake(noise, Config), #{lease_ms => 1000}),
@@ -100,8 +100,7 @@ ended(Next) ->
 
 a_silent_program_is_killed_and_replaced(Config) ->
     Beam = start(Config, fake(silent, Config), #{}),
-    eventually(fun() -> length(lines(Beam, "has been silent for 1000 ms: it is killed")) end, 2,
-               15000).
+    eventually(fun() -> length(lines(Beam, "has been silent for 1000 ms: it is killed")) end, 2).
 
 a_busy_program_gets_more_time(Config) ->
     Beam = start(Config, fake(busy, Config), #{}),
@@ -109,12 +108,12 @@ a_busy_program_gets_more_time(Config) ->
 
 a_starved_program_keeps_the_lease(Config) ->
     Beam = start(Config, fake(starved, Config), #{}),
-    eventually(fun() -> lines(Beam, "the work is done") =/= [] end, true, 20000),
+    eventually(fun() -> lines(Beam, "the work is done") =/= [] end, true),
     ?assertEqual([], lines(Beam, "the lease has ended")).
 
 a_program_that_spins_for_ever_is_killed(Config) ->
     Beam = start(Config, fake(spinning, Config), #{}),
-    eventually(fun() -> lines(Beam, "it is killed") =/= [] end, true, 50000).
+    eventually(fun() -> lines(Beam, "it is killed") =/= [] end, true).
 
 %% On a busy machine, a reply of 70 MB had the program killed with all its C++ children.
 a_large_frame_may_take_longer_than_a_heartbeat(Config) ->
@@ -144,7 +143,7 @@ one_that_gives_up_is_spaced_as_the_log_says(Config) ->
     First = Generation(),
     timer:sleep(3000),
     ?assertEqual(First, Generation()),
-    eventually(fun() -> Generation() > First end, 5000).
+    eventually(fun() -> Generation() > First end).
 
 await_line(Beam, Text) ->
-    eventually(fun() -> lines(Beam, Text) =/= [] end, 10000).
+    eventually(fun() -> lines(Beam, Text) =/= [] end).

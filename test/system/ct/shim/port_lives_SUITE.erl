@@ -8,7 +8,7 @@
 
 -import(dropin_kit, [supervisor/1, await/1, is_gone/1, stop_program/0, lines/2]).
 -import(ring_cluster, [in/2, program_pid/0, is_ready/0]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
 -define(SUP, 'Elixir.BeamSup').
 
@@ -29,7 +29,7 @@ a_line_of_the_program_is_logged(Config) ->
     eventually(Config, fun() ->
                    [{Level, maps:with([domain, where], Meta)}
                     || {Level, "a line of the program", Meta} <- log_lines:events()]
-               end, [{notice, #{where => fake}}], 5000).
+               end, [{notice, #{where => fake}}]).
 
 a_killed_program_is_replaced_and_children_stay(Config) ->
     in(Config, fun() ->
@@ -39,8 +39,8 @@ a_killed_program_is_replaced_and_children_stay(Config) ->
         [begin
              Before = program_pid(),
              os:cmd("kill -" ++ Signal ++ " " ++ Before),
-             eventually(fun() -> is_ready() andalso program_pid() =/= Before end, 10000),
-             eventually(fun() -> is_gone(Before) end, 5000),
+             eventually(fun() -> is_ready() andalso program_pid() =/= Before end),
+             eventually(fun() -> is_gone(Before) end),
              ?assertEqual([{a, A, worker, [beam_child]}], supervisor:which_children(?SUP))
          end || Signal <- ["KILL", "STOP", "KILL"]]
     end).
@@ -60,10 +60,10 @@ a_request_that_programs_die_of_is_given_up(Config) ->
     in(Config, fun() ->
         {ok, _} = supervisor([]),
         ?assertMatch({error, {no_program, _}}, gen_server:call(?SUP, {exit, 9}, infinity)),
-        eventually(fun() -> supervisor:which_children(?SUP) end, [], 10000)
+        eventually(fun() -> supervisor:which_children(?SUP) end, [])
     end),
     %% The check for missing modules may have had a request open too.
-    eventually(fun() -> length(lines(Config, " requests are given up")) end, 1, 10000).
+    eventually(fun() -> length(lines(Config, " requests are given up")) end, 1).
 
 %% On `left', the caller would take its own child at the next owner for that of somebody else.
 a_change_that_is_open_at_a_leave_may_have_been_made(Config) ->
@@ -107,13 +107,13 @@ acked_after_lease() ->
     await([a]),
     application:set_env(supervisorring, lease_ms, 1000),
     application:set_env(supervisorring, program, "/no/such/program"),
-    eventually(fun() -> is_acked() end, 5000),
+    eventually(fun() -> is_acked() end),
     A = monitor(process, a),
     os:cmd("kill -KILL " ++ program_pid()),
     %% Gossip is acknowledged as long as the child runs.
     Acked = acked_until(A),
     ?assertEqual([true], lists:usort(Acked)),
-    StillAcked = try eventually(fun() -> is_acked() end, false, 500) of _ -> false
+    StillAcked = try eventually:for_up_to(2000, fun is_acked/0, false) of _ -> false
                  catch _:_ -> true
                  end,
     ?assert(is_process_alive(Global)),
@@ -159,9 +159,9 @@ a_child_that_ends_without_a_program_is_restarted(Config) ->
         A = whereis(a),
         stop_program(),
         catch gen_server:call(a, {exit, crashed}),
-        eventually(fun() -> is_pid(whereis(a)) andalso whereis(a) =/= A end, 10000),
+        eventually(fun() -> is_pid(whereis(a)) andalso whereis(a) =/= A end),
         eventually(fun() -> supervisor:which_children(?SUP) =:= [{a, whereis(a), worker,
-                                                                  [beam_child]}] end, 5000)
+                                                                  [beam_child]}] end)
     end).
 
 %% Its program, which is stopped, must not keep the successor from the data directory.
@@ -173,25 +173,25 @@ a_killed_owner_starts_anew(Config) ->
         Before = program_pid(),
         stop_program(),
         exit(whereis(supervisorring_port), kill),
-        eventually(fun() -> ring_cluster:is_ready() end, 5000),
-        eventually(fun() -> is_gone(Before) end, 5000),
+        eventually(fun() -> ring_cluster:is_ready() end),
+        eventually(fun() -> is_gone(Before) end),
         ?assertEqual([{a, A, worker, [beam_child]}], supervisor:which_children(?SUP))
     end).
 
 a_killed_relay_has_the_program_replaced(Config) ->
     in(Config, fun() ->
-        eventually(fun ring_cluster:is_ready/0, 5000),
+        eventually(fun ring_cluster:is_ready/0),
         Before = program_pid(),
         exit(whereis('Elixir.NanoRing'), kill),
-        eventually(fun() -> is_ready() andalso program_pid() =/= Before end, 10000)
+        eventually(fun() -> is_ready() andalso program_pid() =/= Before end)
     end).
 
 nothing_is_left_when_the_application_stops(Config) ->
     in(Config, fun() ->
-        eventually(fun ring_cluster:is_ready/0, 5000),
+        eventually(fun ring_cluster:is_ready/0),
         OsPid = program_pid(),
         ok = application:stop(supervisorring),
-        eventually(fun() -> is_gone(OsPid) end, 5000),
+        eventually(fun() -> is_gone(OsPid) end),
         ?assertEqual([], [Name || Name <- registered(),
                                   string:find(atom_to_list(Name), "upervisorring") =/= nomatch])
     end).

@@ -58,7 +58,7 @@ a_c_node_runs_on_the_same_strings(Config) ->
     #{node := Node} = ring_cluster:start_ringnode("typed", Flags),
     Status = fun() -> maps:with([store, up], dropin_kit:ask(Node, status, [])) end,
     eventually:eventually(fun() -> in(Config, Status) end,
-                          #{store => memory, up => [Beam, Node]}, 20000),
+                          #{store => memory, up => [Beam, Node]}),
     Padded = list_to_atom(atom_to_list(Node) ++ "\r"),
     ?assertMatch({0, _}, ring_cluster:command(Padded, ["status", "--timeout", "1m"])).
 

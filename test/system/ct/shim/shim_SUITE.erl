@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/4]).
+-import(eventually, [eventually/3]).
 
 -define(SUP, 'Elixir.MySup').
 
@@ -41,9 +41,9 @@ two_programs(Config) ->
     C2 = ring_cluster:start_ringnode("cpp2", ["--join", atom_to_list(maps:get(node, C1)) | Sup]),
     Nodes = [Node || #{node := Node} <- [C1, C2]],
     members(Config, Nodes),
-    [eventually(Config, fun() -> ring_view:up(Node) end, Nodes, 20000)
+    [eventually(Config, fun() -> ring_view:up(Node) end, Nodes)
      || Node <- Nodes],
-    eventually(Config, fun() -> ring_view:unsettled(?SUP, my_sup:ids(), Nodes) end, [], 20000),
+    eventually(Config, fun() -> ring_view:unsettled(?SUP, my_sup:ids(), Nodes) end, []),
     await_counters(Config),
     [{programs, [C1, C2]} | Config].
 
@@ -53,7 +53,7 @@ await_counters(Config) ->
                    [gen_server:call({Id, supervisorring:find(?SUP, Id)}, get)
                     || Id <- my_sup:ids()],
                    ok
-               end, ok, 20000).
+               end, ok).
 
 %% With real programs
 
@@ -113,7 +113,7 @@ a_killed_member_is_passed_over(Config) ->
     ring_cluster:kill(C1),
     eventually(Config, fun() ->
                    lists:usort([supervisorring:find(?SUP, Id) || Id <- my_sup:ids()])
-               end, [N2], 20000),
+               end, [N2]),
     await_counters(Config).
 
 a_member_without_the_supervisor_is_passed_over(Config) ->

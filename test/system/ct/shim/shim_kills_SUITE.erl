@@ -6,8 +6,9 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
+-define(MS, eventually:deadline_ms()).
 -define(IDS, lists:seq(1, 12)).
 %% The application's supervisors tolerate three restarts in five seconds, counted in whole seconds.
 -define(RESTART_SPACING_MS, 2100).
@@ -24,12 +25,13 @@ the_member_heals(_Config) ->
     server_kit:await_owners(A, counters, ["a", "b"]),
     ?assertEqual([], in(A, fun() -> tree(supervisorring_sup) end) -- lists:append(rounds())),
     lists:foldl(fun(Victims, Before) ->
-        erlang:send_after(?RESTART_SPACING_MS, self(), spaced),
         Count = lists:foldl(fun(Victim, N) -> survives(Victim, A, B, N) end, Before, Victims),
+        %% This counts from the last restart of the round, however long the round has taken.
+        erlang:send_after(?RESTART_SPACING_MS, self(), spaced),
         ok = in(A, fun supervisorring:drain/0),
-        eventually(A, fun local_children/0, [], 10000),
+        eventually(A, fun local_children/0, []),
         ok = in(A, fun supervisorring:undrain/0),
-        eventually(A, fun() -> local_children() =/= [] end, true, 10000),
+        eventually(A, fun() -> local_children() =/= [] end, true),
         receive spaced -> Count end
     end, 0, rounds()).
 
@@ -45,22 +47,22 @@ rounds() ->
 survives(Victim, A, B, Count) ->
     ct:log("killing ~p", [Victim]),
     in(A, fun() ->
-        eventually(fun() -> local_children() =/= [] end, 10000),
+        eventually(fun() -> local_children() =/= [] end),
         Pid = victim(Victim),
         exit(Pid, kill),
         false = is_process_alive(Pid)
     end),
     [begin
          in(Caller, fun() ->
-             Counts = [supervisorring:call(tallies, Id, {add, 1}, 30000) || Id <- ?IDS],
+             Counts = [supervisorring:call(tallies, Id, {add, 1}, ?MS) || Id <- ?IDS],
              ?assertEqual({Victim, [Expected]}, {Victim, lists:usort(Counts)})
          end),
          eventually(Caller, fun() -> [supervisorring:call(counters, Id, get) || Id <- ?IDS] end,
-                    [0 || _ <- ?IDS], 10000)
+                    [0 || _ <- ?IDS])
      end || {Caller, Expected} <- [{A, Count + 1}, {B, Count + 2}]],
     server_kit:await_owners(A, counters, ["a", "b"]),
     Instances = fun() -> length(in(A, fun instances/0) ++ in(B, fun instances/0)) end,
-    eventually(Instances, length(?IDS), 10000),
+    eventually(Instances, length(?IDS)),
     Count + 2.
 
 victim(keeper) ->
@@ -76,7 +78,7 @@ victim(guard) ->
         [Pid || Pid <- running(supervisorring_transfer),
                 lists:member(Pid, element(2, process_info(Child, monitored_by)))]
     end,
-    eventually(fun() -> Guards() =/= [] end, 5000),
+    eventually(fun() -> Guards() =/= [] end),
     [Guard] = Guards(),
     ok = supervisorring:undrain(),
     Guard;
@@ -98,10 +100,10 @@ a_restart_waits_for_orphans(_Config) ->
              exit(element(2, process_info(Orphan, parent)), kill),
              timer:sleep(100),
              true = erlang:resume_process(Orphan),
-             eventually(fun() -> lists:member(whereis(Name), [Orphan, undefined]) end, false, 5000),
+             eventually(fun() -> lists:member(whereis(Name), [Orphan, undefined]) end, false),
              [[_ | _] = supervisor:which_children(Tree) || Tree <- [Top, Other]],
              eventually(fun() -> [supervisorring:call(Sup, 1, get) || Sup <- [counters, rooms]] end,
-                        [0, 0], 10000)
+                        [0, 0])
          end || Name <- [counters, 'counters.ChildManager', 'rooms.GlobalSup', 'rooms.Notifier',
                          supervisorring_peer, supervisorring_port]]
     end).
@@ -109,20 +111,20 @@ a_restart_waits_for_orphans(_Config) ->
 supervisors_stop_with_the_application(_Config) ->
     in(ring_cluster:start_dropin("a", #{sync => true}), fun() ->
         Monitor = monitor(process, start_tree()),
-        1 = supervisorring:call(tallies, 1, {add, 1}),
+        1 = supervisorring:call(tallies, 1, {add, 1}, ?MS),
         exit(whereis(supervisorring_sup), kill),
         receive {'DOWN', Monitor, process, _, Reason} -> ?assertEqual(shutdown, Reason) end,
-        eventually(fun instances/0, [], 5000),
-        eventually(fun() -> application:start(supervisorring) end, ok, 5000),
+        eventually(fun instances/0, []),
+        eventually(fun() -> application:start(supervisorring) end, ok),
         start_tree(),
-        ?assertEqual(2, supervisorring:call(tallies, 1, {add, 1}, 20000))
+        ?assertEqual(2, supervisorring:call(tallies, 1, {add, 1}, ?MS))
     end).
 
 %% OTP 25 raises an error if the process is on a dirty scheduler, and suspends it when it returns.
 suspend(Pid) ->
     try true = erlang:suspend_process(Pid)
     catch error:internal_error ->
-        eventually(fun() -> process_info(Pid, status) end, {status, suspended}, 5000)
+        eventually(fun() -> process_info(Pid, status) end, {status, suspended})
     end.
 
 start_tree() ->

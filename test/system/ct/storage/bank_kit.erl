@@ -18,4 +18,4 @@ bank(Names, Env) ->
 run(Member, Name, Steps) ->
     in(Member, fun() -> supervisorring:call(bank, {bank, Name}, {run, Steps}, 30000) end).
 
-await(Fun, Expected) -> eventually:eventually(Fun, Expected, 60000).
+await(Fun, Expected) -> eventually:eventually(Fun, Expected).

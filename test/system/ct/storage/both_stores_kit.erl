@@ -23,7 +23,7 @@ supervise(Config, Options) ->
     [server_kit:supervise(Member, Options) || Member <- members(Config)],
     Sup = proplists:get_value(name, Options),
     Owners = fun() -> lists:usort([catch supervisorring:find(Sup, N) || N <- lists:seq(1, 64)]) end,
-    [eventually:eventually(Member, Owners, store_kit:nodes_of(?NAMES), 30000)
+    [eventually:eventually(Member, Owners, store_kit:nodes_of(?NAMES))
      || Member <- members(Config)].
 
 %% Returns when every member knows that nobody runs the supervisor.
@@ -32,4 +32,4 @@ unsupervise(Config, Sup) ->
     [ok = ring_cluster:in(Member, Stop) || Member <- members(Config)],
 
     Ask = fun() -> supervisorring:store({delete_all, Sup, []}) end,
-    [eventually:eventually(Member, Ask, ok, 30000) || Member <- members(Config)].
+    [eventually:eventually(Member, Ask, ok) || Member <- members(Config)].

@@ -8,7 +8,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 
 -define(SUP, saved_sup).
 -define(IDS, lists:seq(1, 24)).
@@ -86,21 +86,21 @@ a_replaced_copy_saves_nothing(_Config) ->
     end),
     ring_cluster:freeze(OsPids),
     try
-        eventually(Other, fun() -> catch supervisorring:call(?SUP, 1, get, 500) end, 1, 20000),
+        eventually(Other, fun() -> catch supervisorring:call(?SUP, 1, get, 500) end, 1),
         ?assertEqual(2, call(Other, 1, increment))
     after
         os:cmd("kill -CONT " ++ OsPids)
     end,
     ?assertNotEqual(ok, move_kit:answer(Holder, Late)),
     dropin_kit:await_up(Members),
-    eventually(Other, fun() -> node(supervisorring:whereis_name({?SUP, 1})) end, node(Pid), 20000),
+    eventually(Other, fun() -> node(supervisorring:whereis_name({?SUP, 1})) end, node(Pid)),
     ?assertEqual(2, call(Other, 1, get)).
 
 crash_child(Config) ->
     #{one := One, child := Pid} = maps:from_list(Config),
     in(One, fun() -> exit(Pid, kill) end),
     eventually(One, fun() -> lists:member(supervisorring:whereis_name({?SUP, 1}),
-                                          [Pid, undefined]) end, false, 5000),
+                                          [Pid, undefined]) end, false),
     One.
 
 %% Three members, of which one after the other is killed, while 16 callers count
@@ -164,7 +164,7 @@ restart(#{peer := _, node := Node} = Beam, _Workers) ->
     catch in(Beam, fun() -> os:cmd("kill -KILL " ++ os:getpid()) end),
     [Name, _] = string:split(atom_to_list(Node), "@"),
     New = ring_cluster:start_dropin(Name, #{join => nodes_of_ring() -- [Node]}),
-    eventually(New, fun ring_cluster:is_ready/0, true, 20000),
+    eventually(New, fun ring_cluster:is_ready/0, true),
     run(New),
     New;
 restart(Program, Workers) ->
@@ -187,7 +187,7 @@ settled(Client) ->
         #{up := Up} = supervisorring:status(),
         {lists:sort(Up), lists:sort([Id || {Id, Pid, _, _} <- supervisorring:which_children(?SUP),
                                            is_pid(Pid)])}
-    end, {lists:sort(Nodes), ?IDS}, 30000).
+    end, {lists:sort(Nodes), ?IDS}).
 
 run(Beam) ->
     in(Beam, fun() ->

@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, command/2]).
--import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(eventually, [eventually/1, eventually/2, eventually/3]).
 -import(embedded_kit, [await_ready/1, backup_file/1, call/3, restore/5, ring/2, start/3]).
 
 -define(SUP, pool).
@@ -54,7 +54,7 @@ a_leave_fails_while_nobody_has_the_data(_Config) ->
     0 = call(Leaver, Id, get),
     while_hung(Other, fun() ->
         ok = in(Leaver, fun() -> supervisorring:cast(?SUP, Id, {add, 1}) end),
-        eventually(fun() -> maps:get(states, saved(Leaver)) end, 1, 5000),
+        eventually(fun() -> maps:get(states, saved(Leaver)) end, 1),
         Leave = fun() -> supervisorring:leave([forget, {timeout_ms, 100}]) end,
         ?assertEqual({error, not_replicated}, in(Leaver, Leave))
     end),
@@ -65,7 +65,7 @@ a_leave_fails_while_nobody_has_the_data(_Config) ->
 a_hung_bystander_holds_up_no_save(Config) ->
     [Holder, _, Bystander] = proplists:get_value(members, Config),
     [Active, Passive | _] = owned_by(Holder),
-    eventually(Holder, fun() -> length(maps:get(voters, supervisorring:status())) end, 3, 10000),
+    eventually(Holder, fun() -> length(maps:get(voters, supervisorring:status())) end, 3),
     1 = call(Holder, Active, {add, 1}),
     View = fun() -> maps:get(view, supervisorring:status()) end,
     Before = in(Holder, View),
@@ -87,13 +87,13 @@ a_damaged_state_is_repaired(_Config) ->
     server_kit:await_owners(Again, ?SUP, ?THREE),
     ?assertEqual(?BALANCE, call(Again, Id, get)),
     eventually(fun() -> maps:with([damaged, repaired], saved(Again)) end,
-               #{damaged => 0, repaired => 1}, 10000).
+               #{damaged => 0, repaired => 1}).
 
 a_damaged_key_replaces_the_file(_Config) ->
     [First | Others] = ring(?THREE, ?README),
     5 = call(First, <<"an account">>, {add, 5}),
     Again = restart_damaged(First, Others, <<"an account">>, ?README),
-    eventually(fun() -> filelib:is_file(states_file("a") ++ ".damaged") end, 20000),
+    eventually(fun() -> filelib:is_file(states_file("a") ++ ".damaged") end),
     server_kit:await_owners(Again, ?SUP, ?THREE),
     ?assertMatch(#{states := 1, damage := <<>>}, saved(Again)),
     ?assertEqual(6, call(Again, <<"an account">>, {add, 1})).
@@ -112,7 +112,7 @@ without_a_good_copy_only_that_id_fails(Config) ->
     [?assertMatch({_, _}, binary:match(Exported, Part))
      || Part <- [<<"child 1 of pool is damaged">>, <<"{\"id\":2,">>]],
     restore(Again, [1], 7, ["--overwrite"], Config),
-    eventually(Again, fun() -> catch supervisorring:call(?SUP, 1, get) end, 7, 20000),
+    eventually(Again, fun() -> catch supervisorring:call(?SUP, 1, get) end, 7),
     ?assertMatch(#{damaged := 0}, saved(Again)).
 
 an_exact_restore_removes_a_damaged_state(Config) ->
@@ -131,7 +131,7 @@ an_overwrite_reaches_busy_servers(Config) ->
          Callers = server_kit:spawn_callers(12, fun(Id) ->
              in(Second, fun() -> add_until(Id, ?BALANCE) end)
          end),
-         eventually(fun() -> maps:get(states, saved(First)) end, 12, 10000),
+         eventually(fun() -> maps:get(states, saved(First)) end, 12),
          restore(First, Ids, ?BALANCE, ["--overwrite"], Config),
          server_kit:await(Callers),
          ?assertEqual([?BALANCE + 1], lists:usort([call(First, Id, get) || Id <- Ids]))
@@ -166,7 +166,7 @@ a_damaged_list_is_repaired(_Config) ->
     ?assert(filelib:is_file(File ++ ".damaged")),
     ring_cluster:stop_beam(Second),
     server_kit:supervise(Again, [{name, plain}]),
-    eventually(Again, fun() -> is_pid(catch supervisorring:whereis(plain, 1)) end, true, 30000).
+    eventually(Again, fun() -> is_pid(catch supervisorring:whereis(plain, 1)) end, true).
 
 add_until(Id, Least) ->
     supervisorring:call(?SUP, Id, {add, 1}, 30000) > Least orelse add_until(Id, Least).
@@ -181,7 +181,7 @@ while_hung(Member, Fun) ->
 %% Stops member "a", and waits until it has closed its files.
 stop_first(Member) ->
     ok = in(Member, fun supervisorring:leave/0),
-    eventually(fun() -> filelib:wildcard(states_file("a") ++ "-*") end, [], 10000),
+    eventually(fun() -> filelib:wildcard(states_file("a") ++ "-*") end, []),
     ring_cluster:stop_beam(Member).
 
 %% Flips one bit wherever the files of member "a" have these bytes.

@@ -5,7 +5,7 @@
 -export([await_ready/1, backup_file/1, boot/3, call/3, restore/5, ring/2, start/3, supervise/1]).
 
 -import(ring_cluster, [in/2, command/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 
 -define(SUP, pool).
 
@@ -29,7 +29,7 @@ boot(Name, Others, Env) ->
 supervise(Member) -> server_kit:supervise(Member, [{name, ?SUP}, {on_demand, tally_server}]).
 
 await_ready(#{node := Node}) ->
-    eventually(fun() -> element(1, command(Node, ["ready"])) end, 0, 60000).
+    eventually(fun() -> element(1, command(Node, ["ready"])) end, 0).
 
 restore(#{node := Node}, Ids, Count, Flags, Config) ->
     Frame = fun(Term) -> Bytes = term_to_binary(Term), [<<(byte_size(Bytes)):32>>, Bytes] end,

@@ -9,7 +9,7 @@
 
 -import(ring_cluster, [in/2]).
 -import(embedded_kit, [call/3]).
--import(eventually, [eventually/4]).
+-import(eventually, [eventually/3]).
 
 -define(SUP, pool).
 %% The default timeouts are meant for round trips of up to 300 ms.
@@ -41,7 +41,7 @@ init_per_suite(Config) ->
      || From <- Members, #{node := To} <- Members -- [From]],
     server_kit:in_parallel(3, fun(N) -> embedded_kit:supervise(lists:nth(N, Members)) end),
     server_kit:await_owners(Writer, ?SUP, Names),
-    [eventually(Member, fun() -> length(maps:get(voters, supervisorring:status())) end, 3, 10000)
+    [eventually(Member, fun() -> length(maps:get(voters, supervisorring:status())) end, 3)
      || Member <- Members],
 
     Ring = #ring{writer = Writer, other = Other, far = Far},
@@ -197,7 +197,7 @@ an_activation_after_a_kill_has_the_save(Config) ->
 
 assert_taken_over(#{node := Node} = Far, Ids, Count) ->
     Owned = fun() -> [Id || Id <- Ids, supervisorring:find(?SUP, Id) =:= Node] end,
-    eventually(Far, fun() -> Owned() =/= [] end, true, 15000),
+    eventually(Far, fun() -> Owned() =/= [] end, true),
     ?assertEqual([Count], call_all(Far, in(Far, Owned), get)).
 
 %% Helpers

@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1, command/2]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 -import(store_kit, [with_children/2, start/2, counts/1, call/3, large/1]).
 -import(postgres_ring_kit, [has/2, holders/1, server/1, url/1]).
 
@@ -47,7 +47,7 @@ a_c_node_uses_it_and_shows_no_password(Config) ->
         ring_cluster:start_ringnode("cpp", ["--join", atom_to_list(node_name("store1")),
                                             "--workers", Workers, "--store", url(Config),
                                             "--supervisor", atom_to_list(?SUP)]),
-    eventually(fun() -> lists:member(node_name("cpp"), holders(Beam)) end, true, 15000),
+    eventually(fun() -> lists:member(node_name("cpp"), holders(Beam)) end, true),
     ?assertEqual([2 || _ <- ?IDS], [call(Beam, Id, increment) || Id <- ?IDS]),
     Shown = [ring_cluster:log(Program), dropin_kit:lines(Beam)]
         ++ [element(2, command(node_name(Name), ["status", "--term"])) || Name <- ["cpp", "store1"]]
@@ -55,7 +55,7 @@ a_c_node_uses_it_and_shows_no_password(Config) ->
             || Pid <- [integer_to_list(OsPid), in(Beam, fun ring_cluster:program_pid/0)]],
     ?assertEqual([], [Text || Text <- Shown, string:find(Text, "sesame") =/= nomatch]),
     ring_cluster:kill(Program),
-    eventually(fun() -> holders(Beam) end, [node_name("store1")], 15000),
+    eventually(fun() -> holders(Beam) end, [node_name("store1")]),
     ?assertEqual([2 || _ <- ?IDS], counts(Beam)).
 
 %% Each child exits when its write fails, which is more than the restart intensity allows.
@@ -70,7 +70,7 @@ an_outage_loses_nothing_and_escalates_nothing(Config) ->
     [1 = call(One, Id, increment) || Id <- ?IDS],
     postgres_kit:kill(server(Config)),
     eventually(fun() -> has(ring_cluster:status(Node), "PostgreSQL is not available") end,
-               true, 5000),
+               true),
     ?assertEqual(1, call(One, 1, get)),
     Requests = [fun() -> supervisorring:call(?SUP, 1, {save, 7}, 15000) end,
                 fun() -> supervisorring:start_child(?SUP, saving_child:spec(new)) end]
@@ -115,7 +115,7 @@ a_spec_is_written_with_its_claim(Config) ->
         Asker = in(One, fun() ->
             move_kit:spawn_answering(fun() -> supervisorring:start_child(?SUP, Spec) end)
         end),
-        eventually(One, fun() -> is_pid(whereis(starting)) end, true, 10000),
+        eventually(One, fun() -> is_pid(whereis(starting)) end, true),
         ?assertEqual(1, Added()),
         in(One, fun() -> starting ! Outcome end),
         move_kit:answer(One, Asker)
@@ -160,7 +160,7 @@ two_sides_never_both_hold_a_child(Config) ->
         os:cmd("kill -CONT " ++ OsPids)
     end,
     ?assertNotEqual(ok, move_kit:answer(Left, Late)),
-    eventually(fun() -> holders(Left) end, [], 10000),
+    eventually(fun() -> holders(Left) end, []),
     ring_cluster:kill_together([Right]),
     ?assertEqual([2 | [1 || _ <- tl(?IDS)]], counts(Left)).
 
@@ -215,7 +215,7 @@ a_backup_moves_a_cluster_between_stores(Config) ->
     {0, _} = command(Node, ["restore", File]),
     ?assertEqual(2, call(Second, 1, get)),
     {0, _} = command(Node, ["restore", "--overwrite", File]),
-    eventually(Second, fun() -> catch supervisorring:call(?SUP, 1, get) end, 1, 5000).
+    eventually(Second, fun() -> catch supervisorring:call(?SUP, 1, get) end, 1).
 
 a_newer_schema_is_left_alone(Config) ->
     load_fixture(Config),
@@ -224,7 +224,7 @@ a_newer_schema_is_left_alone(Config) ->
     Rows = "select c::text from supervisorring.children c order by key",
     Before = Psql(Rows),
     #{node := Node} = One = ring_cluster:start_dropin("store1", env(Config, #{})),
-    eventually(fun() -> has(ring_cluster:status(Node), "has version 3") end, true, 10000),
+    eventually(fun() -> has(ring_cluster:status(Node), "has version 3") end, true),
     store_kit:supervise(One),
     ?assertEqual([], holders(One)),
     ?assertEqual(Before, Psql(Rows)).
@@ -243,7 +243,7 @@ a_wrong_url_is_refused_without_its_password(Config) ->
     Wrong = lists:flatten(string:replace(url(Config), "sesame", "sesame2")),
     Program = ring_cluster:start_ringnode("cpp", ["--store", Wrong]),
     eventually(fun() -> has(ring_cluster:log(Program), "password authentication failed") end,
-               true, 5000),
+               true),
     ?assertNot(has(ring_cluster:log(Program), "sesame")).
 
 %% The keys of the fixture have to be those that this release computes, also for a map.
@@ -275,18 +275,18 @@ an_epoch_that_arrives_after_the_handoff_counts(Config) ->
         {ok, _} = supervisorring:start_child(?SUP, #{id => Own, start => {?MODULE, eager, []}}),
         Own
     end),
-    eventually(fun() -> Epoch(Source) > 0 end, true, 5000),
+    eventually(fun() -> Epoch(Source) > 0 end, true),
     spawn(fun() -> Psql("lock table supervisorring.epochs; select pg_sleep(60)") end),
     Locker = " from pg_stat_activity where wait_event = 'PgSleep'",
-    eventually(fun() -> Psql("select count(*)" ++ Locker) end, "1", 5000),
+    eventually(fun() -> Psql("select count(*)" ++ Locker) end, "1"),
     ok = in(Source, fun supervisorring:drain/0),
     eventually(Target, fun() -> is_pid(supervisorring_children:running({?SUP, Id})) end,
-               true, 5000),
+               true),
     "t" = Psql("select pg_terminate_backend(pid)" ++ Locker),
-    eventually(fun() -> Epoch(Target) > 0 end, true, 5000),
+    eventually(fun() -> Epoch(Target) > 0 end, true),
     Late = Epoch(Target),
     ok = in(Source, fun() -> persistent_term:put(refuses, true), supervisorring:undrain() end),
-    eventually(fun() -> Epoch(Target) > Late end, true, 10000).
+    eventually(fun() -> Epoch(Target) > Late end, true).
 
 %% Starts a child that asks for its epoch at once, without holding up its start.
 eager() ->
@@ -297,7 +297,7 @@ eager() ->
                 persistent_term:put(epoch, supervisorring:epoch()),
                 timer:sleep(infinity)
             end),
-            eventually(fun() -> process_info(Pid, status) end, {status, waiting}, 5000),
+            eventually(fun() -> process_info(Pid, status) end, {status, waiting}),
             {ok, Pid}
     end.
 

@@ -23,7 +23,7 @@ start_standby(Name, #{port := Port} = Primary) ->
     "" = psql(Primary, "alter system set synchronous_standby_names = '*'"),
     "t" = psql(Primary, "select pg_reload_conf()"),
     State = fun() -> psql(Primary, "select sync_state from pg_stat_replication") end,
-    eventually:eventually(State, "sync", 60000),
+    eventually:eventually(State, "sync"),
     Standby.
 
 start(Name, Role) ->
@@ -33,13 +33,13 @@ start(Name, Role) ->
 restart(#{name := Name, port := Port, role := Role} = Server) ->
     Program = ring_cluster:run(Name, script(),
                                Role ++ [ring_cluster:data_dir(Name), integer_to_list(Port)]),
-    eventually:eventually(fun() -> psql(Server, "select 1") end, "1", 60000),
+    eventually:eventually(fun() -> psql(Server, "select 1") end, "1"),
     Server#{program => Program}.
 
 kill(#{program := Program, port := Port}) ->
     ring_cluster:kill(Program),
     Connect = fun() -> gen_tcp:connect({127, 0, 0, 1}, Port, []) end,
-    eventually:eventually(Connect, {error, econnrefused}, 5000).
+    eventually:eventually(Connect, {error, econnrefused}).
 
 url(#{port := Port}) -> "postgres://ring:sesame@127.0.0.1:" ++ integer_to_list(Port) ++ "/postgres".
 

@@ -20,4 +20,4 @@ holders(Member) ->
 
 await_line(Member, Text) -> await(fun() -> dropin_kit:lines(Member, Text) =/= [] end, true).
 
-await(Fun, Expected) -> eventually:eventually(Fun, Expected, 60000).
+await(Fun, Expected) -> eventually:eventually(Fun, Expected).

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, command/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 -import(postgres_ring_kit, [server/1, has/2]).
 
 suite() -> [{timetrap, {seconds, 120}}].
@@ -52,7 +52,7 @@ a_damaged_state_fails_its_id_until_it_is_mended(Config) ->
     {0, _} = command(Node, ["restore", "--exact", File, "tallies", "sound"]),
     {0, Said} = command(Node, ["restore", "--overwrite", File]),
     ?assert(has(Said, "kept 1 state "), Said),
-    eventually(fun() -> call(One, restored, get) end, 77, 15000),
+    eventually(fun() -> call(One, restored, get) end, 77),
     {0, _} = command(Node, ["restore", "--exact", File]),
     ?assertEqual(0, call(One, later, get)),
     ?assertMatch({0, _}, command(Node, ["backup", File ++ "2"])).
@@ -87,7 +87,7 @@ member(Name, Server, Options) ->
     Member.
 
 await_release(Config) ->
-    eventually(fun() -> psql(Config, "select count(holder) from children") end, "0", 15000).
+    eventually(fun() -> psql(Config, "select count(holder) from children") end, "0").
 
 call(Member, Id, Request) ->
     in(Member, fun() -> catch supervisorring:call(tallies, Id, Request, 15000) end).

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, command/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 
 -define(ROWS, [{<<"b">>, 1798000000000, <<"changed">>}, {<<"c">>, -1, <<>>}]).
 
@@ -73,13 +73,13 @@ saved_replies_load(Config) ->
 deep_state() -> <<131, (binary:copy(<<104, 1>>, 10100))/binary, 106>>.
 
 await_rows(Config) ->
-    eventually(fun() -> ask(Config, restore_bytes, []) end, {ok, {deep_state(), ?ROWS}}, 15000).
+    eventually(fun() -> ask(Config, restore_bytes, []) end, {ok, {deep_state(), ?ROWS}}).
 
 commit(Config, Edits) -> ask(Config, commit_bytes, [term_to_binary(0), Edits]).
 
 ask(Config, Function, Args) ->
     on(Config, fun() ->
-        eventually(fun() -> is_pid(supervisorring:whereis(pool, 1)) end, true, 15000),
+        eventually(fun() -> is_pid(supervisorring:whereis(pool, 1)) end, true),
         supervisorring_member:request(Function, [pool, 1, holder, part | Args])
     end).
 

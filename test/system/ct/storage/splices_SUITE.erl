@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 -import(document_server, [edited/2]).
 
 -define(MS, 60000).
@@ -297,11 +297,11 @@ passivate(Id) ->
     eventually(fun() ->
         [{pool, node(Pid)} ! {passivate, Id, Pid}
          || {Active, Pid, _, _} <- supervisorring:which_children(pool), Active =:= Id]
-    end, [], ?MS).
+    end, []).
 
 await_holder(Saved, Host) ->
     [eventually(fun() -> catch node(supervisorring_on_demand:activate(pool, Id, ?MS)) end,
-                node_name(Host), ?MS) || {Id, _} <- Saved].
+                node_name(Host)) || {Id, _} <- Saved].
 
 remove(Id) -> ok = supervisorring:remove_child(pool, Id).
 

@@ -8,7 +8,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1, command/2]).
--import(eventually, [eventually/4]).
+-import(eventually, [eventually/3]).
 -import(store_kit,
         [await_end/1, call/3, copy_fixture/2, counts/1, file/2, fixture/1, large/1, nodes_of/1,
          restart/2, start/2, with_children/2]).
@@ -71,7 +71,7 @@ an_old_copy_of_the_children_counts_as_lost(_Config) ->
     Members = with_children(?THREE, #{partitions => quorum, sync => true}),
     Directory = ring_cluster:data_dir(C),
     Files = fun() -> filelib:wildcard(filename:join(Directory, "children.db*")) end,
-    eventually:eventually(fun() -> marked_transactions(Directory) > 0 end, 20000),
+    eventually:eventually(fun() -> marked_transactions(Directory) > 0 end),
     ring_cluster:kill_together(Members),
     await_end(?THREE),
     Copy = [{File, file:read_file(File)} || File <- Files()],
@@ -82,7 +82,7 @@ an_old_copy_of_the_children_counts_as_lost(_Config) ->
     eventually:eventually(fun() ->
         [{ok, _} = in(Again, Add) || _ <- ?IDS],
         marked_transactions(Directory) > Marked + 3 * length(?IDS)
-    end, 30000),
+    end),
     ring_cluster:kill_together(Restarted),
     await_end(?THREE),
     [ok = file:delete(File) || File <- Files()],
@@ -91,9 +91,9 @@ an_old_copy_of_the_children_counts_as_lost(_Config) ->
     Waits = fun() ->
         string:find(maps:get(unavailable, supervisorring:status()), "may be only on") =/= nomatch
     end,
-    eventually(Second, Waits, true, 20000),
+    eventually(Second, Waits, true),
     _ = ring_cluster:start_dropin(A, Env),
-    eventually(Second, fun() -> maps:get(unavailable, supervisorring:status()) end, <<>>, 20000).
+    eventually(Second, fun() -> maps:get(unavailable, supervisorring:status()) end, <<>>).
 
 %% Returns the fewest transactions of a children.db that the file `marks' knows of.
 marked_transactions(Directory) ->
@@ -126,7 +126,7 @@ a_new_member_gets_large_states(_Config) ->
     [First] = with_children(["store1"], #{partitions => keep_all}),
     [ok = call(First, Id, {save, Part, large(Id)}) || Id <- ?IDS, Part <- [a, b, c]],
     Second = start("store2", #{join => [node_name("store1")], partitions => keep_all}),
-    eventually(Second, fun() -> supervisor:which_children(?SUP) =/= [] end, true, 20000),
+    eventually(Second, fun() -> supervisor:which_children(?SUP) =/= [] end, true),
     ?assertMatch([_], dropin_kit:lines(Second, "has fetched the children and checkpoints")),
     ring_cluster:kill_together([First]),
     ?assertEqual([], [Id || Id <- ?IDS, call(Second, Id, {restored, c}) =/= large(Id)]).
@@ -136,7 +136,7 @@ the_last_member_to_leave_for_good_keeps_its_data(_Config) ->
     [1 = call(First, Id, increment) || Id <- ?IDS],
     [ok = in(Member, fun() -> supervisorring:leave([forget]) end) || Member <- [First, Last]],
     Gone = ring_cluster:data_dir("store1"),
-    eventually(First, fun() -> filelib:wildcard("*.db", Gone) end, [], 5000),
+    eventually(First, fun() -> filelib:wildcard("*.db", Gone) end, []),
     ring_cluster:stop_beam(Last),
     Next = start("store3", #{partitions => quorum, data_dir => ring_cluster:data_dir("store2")}),
     ?assertEqual([1 || _ <- ?IDS], counts(Next)).
@@ -168,7 +168,7 @@ a_backup_is_restored_into_another_cluster(Config) ->
     File = file(Config, "two words.backup"),
     ?assertMatch({0, _}, command(Node, ["backup", File])),
     in(First, fun() -> exit(supervisorring:whereis_name({?SUP, 1}), kill) end),
-    eventually(First, fun() -> catch supervisorring:call(?SUP, 1, get) end, 1, 5000),
+    eventually(First, fun() -> catch supervisorring:call(?SUP, 1, get) end, 1),
     Epoch = call(First, 1, epoch),
     #{node := OtherNode} = Other = start("store3", #{store => memory}),
     {0, Text} = command(OtherNode, ["restore", File]),
@@ -188,7 +188,7 @@ a_restore_replaces_states_only_if_it_is_told_to(Config) ->
          ?assertMatch({_, _}, binary:match(Text, <<"restored 0 records, and skipped 13">>)),
          ?assertEqual(2, call(One, 1, get)),
          {0, _} = command(Node, ["restore", "--overwrite", File]),
-         eventually(One, fun() -> catch supervisorring:call(?SUP, 1, get) end, 1, 5000),
+         eventually(One, fun() -> catch supervisorring:call(?SUP, 1, get) end, 1),
          ?assertEqual(2, call(One, 1, increment))
      end || {Name, Policy} <- [{"store1", keep_all}, {"store2", quorum}]].
 

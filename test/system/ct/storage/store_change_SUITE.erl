@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, command/1, command/2, data_dir/1]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 -import(embedded_kit, [ring/2, call/3]).
 -import(voters_kit, [status/2, has/2, await_log/2, stop/1]).
 
@@ -58,7 +58,7 @@ a_move_to_postgres_and_back(Config) ->
     {0, _} = command(Node, ["restore", "--overwrite", File]),
     ?assertEqual([], status(Moved, unserved)),
     Late = embedded_kit:start("late", [Moved], Postgres#{join => [Node]}),
-    eventually(fun() -> status(Late, unserved) end, [], 20000),
+    eventually(fun() -> status(Late, unserved) end, []),
     lists:foreach(fun voters_kit:stop/1, [Late, Moved]),
     Restored = counting(2, Postgres),
     ?assertEqual([], status(Restored, unserved)),
@@ -106,7 +106,7 @@ joins_a_younger_cluster_with(Count) ->
     [100 = call(New, Id, {add, 100}) || Id <- [1, 2]],
     Old = voters_kit:begin_start("a", Younger, ?README),
     Names = [Node || #{node := Node} <- [Old | Younger]],
-    [eventually(fun() -> status(Each, voters) end, Names, 40000) || Each <- [Old | Younger]],
+    [eventually(fun() -> status(Each, voters) end, Names) || Each <- [Old | Younger]],
     ?assertEqual([Count, 100], [call(New, Id, get) || Id <- [1, 2]]),
     ?assert(status(Old, displaced)).
 

@@ -6,7 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/4]).
+-import(eventually, [eventually/3]).
 
 -define(SUP, conforming_sup).
 
@@ -30,7 +30,7 @@ conforms(Env) ->
     eventually(First, fun() ->
         #{voters := Voters, store := Store} = supervisorring:status(),
         length(Voters) =:= 3 orelse Store =:= postgres
-    end, true, 10000),
+    end, true),
     {ok, _} = start_child(First),
     a_new_instance_restores_each_part(First),
     a_refused_write_changes_nothing(First),
@@ -46,7 +46,7 @@ a_new_instance_restores_each_part(Member) ->
     Epoch = call(Member, epoch),
     Pid = pid(Member),
     in(Member, fun() -> exit(Pid, kill) end),
-    eventually(Member, fun() -> catch supervisorring:call(?SUP, id, epoch) > Epoch end, true, 5000),
+    eventually(Member, fun() -> catch supervisorring:call(?SUP, id, epoch) > Epoch end, true),
     ?assertEqual({1, parts()}, restored(Member)).
 
 a_refused_write_changes_nothing(Member) ->
@@ -89,7 +89,7 @@ a_late_attempt_brings_no_child_back([First | _] = Members) ->
     [begin
          ?assertEqual({error, superseded},
                       in(Member, fun() -> gen_server:call(?SUP, {add_child, Late}) end)),
-         eventually(Member, Children, [], 5000)
+         eventually(Member, Children, [])
      end || Member <- Members],
     {ok, _} = in(First, fun() -> supervisorring:start_child(?SUP, saving_child:spec(late)) end).
 
@@ -105,13 +105,13 @@ a_replaced_instance_writes_nothing([First | _] = Members) ->
     end),
     ring_cluster:freeze(OsPids),
     try
-        eventually(Other, fun() -> catch supervisorring:call(?SUP, id, get, 500) end, 1, 20000),
+        eventually(Other, fun() -> catch supervisorring:call(?SUP, id, get, 500) end, 1),
         ?assert(call(Other, epoch) > Epoch)
     after
         os:cmd("kill -CONT " ++ OsPids)
     end,
     ?assertNotEqual(ok, move_kit:answer(Holder, Late)),
-    eventually(Other, fun() -> node(supervisorring:whereis_name({?SUP, id})) end, node(Pid), 20000),
+    eventually(Other, fun() -> node(supervisorring:whereis_name({?SUP, id})) end, node(Pid)),
     ?assertEqual({1, parts()}, restored(Other)).
 
 parts() -> [{empty, []}, {small, #{<<"ü"/utf8>> => 1.5}}, {large, binary:copy(<<0, 255>>, 50000)}].

@@ -5,7 +5,7 @@
          restart/2, start/2, supervise/1, with_children/2]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(eventually, [eventually/4]).
+-import(eventually, [eventually/3]).
 
 -define(SUP, stored_sup).
 -define(IDS, lists:seq(1, 12)).
@@ -28,7 +28,7 @@ with_children(Names, Env) ->
 
 start(Name, Env) ->
     Member = ring_cluster:start_dropin(Name, Env),
-    eventually(Member, fun ring_cluster:is_ready/0, true, 20000),
+    eventually(Member, fun ring_cluster:is_ready/0, true),
     supervise(Member),
     Member.
 
@@ -41,7 +41,7 @@ restart(Names, Env) ->
 supervise(Member) -> server_kit:supervise(Member, [{name, ?SUP}, {max_restarts, 1000}]).
 
 await_end(Names) ->
-    eventually:eventually(fun() -> Names -- ring_cluster:epmd_names() =:= Names end, 30000).
+    eventually:eventually(fun() -> Names -- ring_cluster:epmd_names() =:= Names end).
 
 nodes_of(Names) -> [node_name(Name) || Name <- Names].
 
@@ -53,7 +53,7 @@ counts(Member) ->
     Running = fun() ->
         length([Pid || {_, Pid, _, _} <- supervisorring:which_children(?SUP), is_pid(Pid)])
     end,
-    eventually(Member, Running, length(?IDS), 20000),
+    eventually(Member, Running, length(?IDS)),
     [call(Member, Id, get) || Id <- ?IDS].
 
 call(Member, Id, Request) ->

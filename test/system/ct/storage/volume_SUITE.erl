@@ -9,7 +9,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/3]).
+-import(eventually, [eventually/2]).
 
 -define(MS, 120000).
 
@@ -55,13 +55,13 @@ a_killed_restore_leaves_the_old_rows(Config) ->
         [ok] = lists:usort(Import(lists:droplast(Pieces))),
         "" = os:cmd("kill -KILL " ++ ring_cluster:program_pid()),
         eventually(fun() -> maps:with([generation, ready], supervisorring_port:program()) end,
-                   #{generation => 2, ready => true}, ?MS),
+                   #{generation => 2, ready => true}),
         ?assertEqual(5001, Lines()),
         ?assertMatch([{error, _}], Import([lists:last(Pieces)])),
 
         Begin(),
         [ok] = lists:usort(Import(Pieces)),
-        eventually(Lines, 5000, ?MS)
+        eventually(Lines, 5000)
     end).
 
 pieces({done, _Epoch}) -> [];

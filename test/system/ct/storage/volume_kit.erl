@@ -6,7 +6,7 @@
 -export([run/2, ring/2, fill/2, check/2, ringnode/2, ringnode/3, start/3, supervise/1]).
 
 -import(ring_cluster, [in/2, in/3, node_name/1]).
--import(eventually, [eventually/3]).
+-import(eventually, [for_up_to/3]).
 
 -define(MS, 1800000).
 -define(README, #{join => connected, partitions => quorum, cluster_size => 3}).
@@ -77,14 +77,14 @@ await_ready(Member) ->
         Verdict =/= not_serving andalso
             lists:member(node(), [supervisorring:find(rooms, N) || N <- lists:seq(1, 100)])
     end,
-    eventually:eventually(Member, IsReady, true, ?MS).
+    for_up_to(?MS, fun() -> in(Member, IsReady) end, true).
 
 ringnode(Member, Args) -> ringnode(ring_cluster:executable(), Member, Args).
 
 ringnode(Executable, #{node := Node}, [Command | Args]) ->
     Flags = ["--name", atom_to_list(Node), "--cookie-file", ring_cluster:cookie_file()],
     Program = ring_cluster:run("command", Executable, [Command | Flags ++ Args]),
-    ?assertEqual(0, ring_cluster:await_exit(Program, ?MS), ring_cluster:log(Program)).
+    ?assertEqual(0, ring_cluster:await_exit(Program), ring_cluster:log(Program)).
 
 %% The rooms
 
@@ -116,13 +116,13 @@ delete(Member, Rooms) ->
     each(Member, Rooms, fun({Id, _, _}) -> ok = supervisorring:remove_child(rooms, Id) end),
     File = filename:join(ring_cluster:data_dir("a"), "states.db"),
     %% Each room leaves a tombstone.
-    eventually(fun() -> filelib:file_size(File) < 8000000 + 500 * length(Rooms) end, true, ?MS).
+    for_up_to(?MS, fun() -> filelib:file_size(File) < 8000000 + 500 * length(Rooms) end, true).
 
 merge(#{node := Node} = Older, Members, Rooms) ->
     Cluster = voters_kit:status(Older, cluster),
     {_, Figures} = measure([Older | Members], [], fun() ->
         true = in(hd(Members), fun() -> net_kernel:connect_node(Node) end),
-        [eventually(fun() -> voters_kit:status(Each, cluster) end, Cluster, ?MS)
+        [for_up_to(?MS, fun() -> voters_kit:status(Each, cluster) end, Cluster)
          || Each <- Members],
         lists:foreach(fun await_ready/1, Members)
     end),

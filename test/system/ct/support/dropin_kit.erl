@@ -2,12 +2,12 @@
 %% real one or fake_program, and what is asked of them.
 -module(dropin_kit).
 
--export([one_beam/1, supervising_beam/1, start/3, fake/2, ask/3, lines/1, lines/2, log_lines/2]).
+-export([one_beam/1, supervising_beam/1, start/3, fake/2, ask/3, lines/1, lines/2]).
 -export([members/1, members/2, await_up/1, start_mixed/1, await_one_of_each/2, pids/2]).
 -export([supervisor/1, await/1, await_gone/1, is_gone/1, stop_program/0, define/2]).
 
 -import(ring_cluster, [in/2, program_pid/0]).
--import(eventually, [eventually/3, eventually/4]).
+-import(eventually, [eventually/2, eventually/3]).
 
 -define(SUP, 'Elixir.BeamSup').
 -define(MIXED, 'Elixir.MixedSup').
@@ -72,7 +72,7 @@ members([First | _] = Names, Env) ->
                    Join = case Name of First -> []; _ -> [FirstNode] end,
                    Beam = ring_cluster:start_dropin(Name, maps:merge(#{join => Join}, Env)),
                    ring_cluster:legacy_modules(Beam),
-                   eventually(Beam, fun ring_cluster:is_ready/0, true, 10000),
+                   eventually(Beam, fun ring_cluster:is_ready/0, true),
                    Beam
                end || Name <- Names],
     await_up(Members),
@@ -80,7 +80,7 @@ members([First | _] = Names, Env) ->
 
 await_up(Members) ->
     Nodes = lists:sort([Node || #{node := Node} <- Members]),
-    [eventually(M, fun() -> Nodes -- ring_view:up(node()) end, [], 15000) || M <- Members].
+    [eventually(M, fun() -> Nodes -- ring_view:up(node()) end, []) || M <- Members].
 
 start_mixed(Members) ->
     [{ok, _} = in(Member, fun() -> ?MIXED:start() end) || Member <- Members].
@@ -89,7 +89,7 @@ start_mixed(Members) ->
 await_one_of_each(Asked, Members) ->
     Nodes = [Node || #{node := Node} <- Members],
     eventually(Asked, fun() -> ring_view:misplaced(?MIXED, ?MIXED:ids(), Nodes) end,
-               {[], []}, 20000).
+               {[], []}).
 
 pids(Asked, Members) ->
     Nodes = [Node || #{node := Node} <- Members],
@@ -97,14 +97,6 @@ pids(Asked, Members) ->
         [Child || {Id, _} = Child <- ring_view:running(?MIXED, Nodes),
                   lists:member(Id, ?MIXED:ids())]
     end).
-
-%% What a BEAM has logged, into the case's log; one that a case has killed says nothing.
-log_lines(Which, Beam) ->
-    try lines(Beam) of
-        Lines -> ct:log("~p: ~ts", [Which, [[Line, $\n] || Line <- Lines]])
-    catch
-        _:_ -> ok
-    end.
 
 %% On the BEAM
 
@@ -128,11 +120,13 @@ await(Ids) ->
     eventually(fun() ->
         Listed = [Pid || {_, Pid, _, _} <- supervisor:which_children(?SUP), is_pid(Pid)],
         [Id || Id <- Ids, lists:member(whereis(Id), Listed)]
-    end, Ids, 5000).
+    end, Ids).
 
 await_gone(Pid) ->
     Monitor = monitor(process, Pid),
-    receive {'DOWN', Monitor, process, _, _} -> ok after 10000 -> error({still_there, Pid}) end.
+    receive {'DOWN', Monitor, process, _, _} -> ok
+    after eventually:deadline_ms() -> error({still_there, Pid})
+    end.
 
 is_gone(OsPid) ->
     os:cmd("kill -0 " ++ OsPid ++ " 2>&1") =/= "".

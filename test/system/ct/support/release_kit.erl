@@ -23,7 +23,7 @@ c_node(Root, Name, Sup, Join) ->
 %% Starts a BEAM with the application and the program below that root.
 beam(Root, Name, Join) ->
     Beam = boot(Root, Name, [], #{join => [Join]}),
-    eventually:eventually(Beam, fun ring_cluster:is_ready/0, true, 30000),
+    eventually:eventually(Beam, fun ring_cluster:is_ready/0, true),
     Beam.
 
 %% The same without waiting, since a member of a new quorum is not ready before the others run.

@@ -11,7 +11,7 @@
 -export([start_epmd/0, stop_epmd/0, epmd_names/0, epmd_port/0]).
 -export([start_ringnode/1, start_ringnode/2, run_ringnode/2, run/3, run_args/1,
          kill/1, kill_together/1, kill_command/1, freeze/1,
-         signal/2, exit_status/1, await_exit/2, log/1, command/1, command/2, status/1]).
+         signal/2, exit_status/1, await_exit/1, log/1, command/1, command/2, status/1]).
 -export([start_unnamed/1]).
 -export([start_beam/1, start_beam/2, start_legacy/1, start_legacy/2, start_legacy/3, start_dropin/2,
          start_dropin/3,
@@ -22,7 +22,7 @@
          children_file/0, erl/1]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
 
--import(eventually, [eventually/2, eventually/3]).
+-import(eventually, [eventually/1, eventually/2]).
 
 -define(HOST, "127.0.0.1").
 -define(COOKIE, "ring_cluster_cookie").
@@ -80,7 +80,7 @@ kept() ->
 start_epmd() ->
     Port = integer_to_list(epmd_port()),
     _ = call({start, "epmd", os:find_executable("epmd"), ["-address", ?HOST, "-port", Port]}),
-    eventually(fun() -> is_list(epmd_names()) end, 5000).
+    eventually(fun() -> is_list(epmd_names()) end).
 
 -spec stop_epmd() -> ok.
 stop_epmd() ->
@@ -119,7 +119,7 @@ start_ringnode(Name) ->
 -spec start_ringnode(string(), [string()]) -> program().
 start_ringnode(Name, Args) ->
     Program = run_ringnode(Name, run_args(Name) ++ Args),
-    eventually(fun() -> lists:member(Name, epmd_names()) orelse not_running(Program) end, 10000),
+    eventually(fun() -> lists:member(Name, epmd_names()) orelse not_running(Program) end),
     Program.
 
 %% The arguments that every program of a suite is run with.
@@ -154,7 +154,7 @@ executable() ->
 freeze(OsPids) ->
     "" = os:cmd("kill -STOP " ++ OsPids),
     States = fun() -> os:cmd("ps -L -o state= -p '" ++ OsPids ++ "' | sort -u") end,
-    eventually(States, "T\n", 10000),
+    eventually(States, "T\n"),
     ok.
 
 %% SIGKILL, and waits for the end. Nothing for a program that has ended.
@@ -164,7 +164,7 @@ kill(#{port := Port, os_pid := OsPid} = Program) ->
         running ->
             %% It may have ended since.
             _ = os:cmd("kill -KILL " ++ integer_to_list(OsPid)),
-            _ = await_exit(Program, 10000),
+            _ = await_exit(Program),
             ok;
         _Ended ->
             ok
@@ -194,9 +194,9 @@ signal(#{os_pid := OsPid}, Signal) ->
 exit_status(#{port := Port}) ->
     call({exit_status, Port}).
 
--spec await_exit(program(), timeout()) -> non_neg_integer().
-await_exit(Program, TimeoutMs) ->
-    eventually(fun() -> is_integer(exit_status(Program)) end, TimeoutMs),
+-spec await_exit(program()) -> non_neg_integer().
+await_exit(Program) ->
+    eventually(fun() -> is_integer(exit_status(Program)) end),
     Status = exit_status(Program),
     ct:log("~p ended with ~p", [maps:get(name, Program), Status]),
     Status.
@@ -211,7 +211,7 @@ log(#{log := File}) ->
 -spec command([string()]) -> {non_neg_integer(), binary()}.
 command(Args) ->
     Program = run_ringnode("command", Args),
-    Status = await_exit(Program, 20000),
+    Status = await_exit(Program),
     {Status, log(Program)}.
 
 %% The same with a command that asks that node.
@@ -266,6 +266,8 @@ start_peer(Name, Where, Dirs, Args) ->
                           connection => standard_io, wait_boot => 120000,
                           args => Cookie ++ Paths ++ Args}),
     call({peer, Peer}),
+    Log = filename:join(dir(), lists:concat([Name, "_", erlang:unique_integer([positive]), ".log"])),
+    ok = peer:call(Peer, node_log, start, [Log], ?IN_TIMEOUT_MS),
     #{peer => Peer, node => Node}.
 
 -spec start_legacy(string()) -> beam().
@@ -384,9 +386,11 @@ outcome(Fun) ->
     catch Class:Reason:Stack -> {Class, Reason, Stack}
     end.
 
+%% The failure has the lines on the node, and then those of the caller.
 raise(Class, Reason, Stack) ->
-    _ = erlang:raise(Class, Reason, [{M, F, A, []} || {M, F, A, _} <- Stack, is_integer(A)]),
-    error({Class, Reason, Stack}).
+    {current_stacktrace, Own} = process_info(self(), current_stacktrace),
+    erlang:raise(Class, Reason, [Frame || {Module, _, _, _} = Frame <- Stack ++ Own,
+                                          Module =/= ?MODULE, Module =/= peer]).
 
 short(Node) ->
     hd(string:lexemes(atom_to_list(Node), "@")).

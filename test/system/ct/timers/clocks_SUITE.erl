@@ -5,7 +5,8 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(scripted_kit, [run/2, keyed/3, eventually/2]).
+-import(scripted_kit, [run/2, keyed/3]).
+-import(eventually, [eventually/2]).
 
 -define(SUPS, [scripted_server, scripted_worker]).
 -define(DAY_S, 86400).

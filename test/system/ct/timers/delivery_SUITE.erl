@@ -5,7 +5,8 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(scripted_kit,
-        [each/3, each/4, new_id/1, run/2, occupy/2, flag/0, set/1, await_notes/2, eventually/2]).
+        [each/3, each/4, new_id/1, run/2, occupy/2, flag/0, set/1, await_notes/2]).
+-import(eventually, [eventually/2]).
 -import(messages_kit, [list/1, await_count/2, scripted/3]).
 
 -define(DAY, 86400000).
@@ -192,7 +193,7 @@ slow_handlers_delay_no_other_timer(Config) ->
         run(Id, [{tell, To, [{schedule, a, 0, [{sleep, ?DAY}]}]} || To <- Slow]),
         eventually(fun() -> list(Id) end, []),
         run(Target, [{schedule, a, 0, [{note, Rang}]}]),
-        eventually:eventually(fun() -> filelib:file_size(Rang) end, 1, 5000),
+        eventually:eventually(fun() -> filelib:file_size(Rang) end, 1),
         run(Id, [{tell, To, [{sleep, ?DAY}]} || To <- Slow] ++ [{tell, Target, [{add, 1}]}]),
         await_count(Target, 1)
     end).

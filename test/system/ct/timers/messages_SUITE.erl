@@ -7,7 +7,8 @@
 
 -import(scripted_kit,
         [each/3, each/4, sup/2, new_id/1, run/2, occupy/2, kill/1, stored/1, figures/1, flag/0,
-         set/1, await_notes/2, await_passivation/1, eventually/2]).
+         set/1, await_notes/2, await_passivation/1]).
+-import(eventually, [eventually/2]).
 -import(messages_kit,
         [append/2, as_dispatcher/2, await_count/2, backup_of/1, list/1, restore/1, scripted/3,
          store_rows/2]).

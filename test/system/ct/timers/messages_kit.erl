@@ -4,7 +4,8 @@
 -export([append/2, as_dispatcher/2, await_count/2, backup_of/1, list/1, restore/1, scripted/3,
          store_record/3, store_rows/2]).
 
--import(scripted_kit, [run/2, result/1, occupy/2, pid/1, flag/0, set/1, eventually/2]).
+-import(scripted_kit, [run/2, result/1, occupy/2, pid/1, flag/0, set/1]).
+-import(eventually, [eventually/2]).
 
 -define(DAY, 86400000).
 
@@ -39,7 +40,7 @@ backup_of({Sup, _} = Id, Cursor) ->
 
 restore(Record) ->
     Step = fun(Name) ->
-        eventually:eventually(fun() -> supervisorring:store({restore, Name}) end, ok, 30000)
+        eventually:eventually(fun() -> supervisorring:store({restore, Name}) end, ok)
     end,
     %% The kinds of servers are tested side by side, and a ring has one pause.
     global:trans({restore, self()}, fun() ->

@@ -137,7 +137,7 @@ survive(Module, Steps, Config) ->
 
 restart_until(IsSetAside, #{peer := Peer} = Member, Start) ->
     IsOver = fun() -> not is_process_alive(Peer) orelse (catch in(Member, IsSetAside)) end,
-    eventually:eventually(IsOver, true, 60000),
+    eventually:eventually(IsOver, true),
     case is_process_alive(Peer) of
         true -> Member;
         false -> restart_until(IsSetAside, Start(), Start)

@@ -5,10 +5,9 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/4]).
+-import(eventually, [eventually/3]).
 
 -define(SUP, added).
--define(SETTLE_MS, 30000).
 
 start(Members) ->
     [{ok, _} = in(Member, fun() -> start_here([]) end) || Member <- Members].
@@ -48,7 +47,7 @@ await_running(Asked, Ids, Members) ->
                                       is_pid(Pid)],
         {lists:sort([Id || {Id, _} <- Running]),
          lists:usort([Node || {_, Node} <- Running]) -- Nodes}
-    end, {Ids, []}, ?SETTLE_MS).
+    end, {Ids, []}).
 
 spec(Id) -> #{id => Id, start => {?MODULE, start_link, [Id]}}.
 

@@ -65,7 +65,7 @@ row(delete_self, State) -> effect(delete, State).
 effect({row, Operation}, State) -> row(Operation, State);
 effect({note, Path}, _) -> ok = file:write_file(Path, ".", [append, raw]);
 effect({Wait, Path}, _) when Wait =:= block; Wait =:= await ->
-    eventually:eventually(fun() -> filelib:is_file(Path) end, true, 60000);
+    eventually:eventually(fun() -> filelib:is_file(Path) end, true);
 effect({call, Id, Steps}, State) -> effect({call, Id, Steps, []}, State);
 effect({call, {Sup, _} = Id, Steps, Options}, _) ->
     try supervisorring:call(Sup, Id, {run, Steps}, [{timeout, 20000} | Options])

@@ -4,7 +4,6 @@ Code.require_file("member.exs", __DIR__)
 
 defmodule ApiExamplesTest do
   use ExUnit.Case
-  @moduletag timeout: 120_000
 
   # A server on the member that runs examples in its callback, and the processes that they name.
   @runner """

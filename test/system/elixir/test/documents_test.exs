@@ -5,7 +5,6 @@ Code.require_file("member.exs", __DIR__)
 
 defmodule DocumentsTest do
   use ExUnit.Case
-  @moduletag timeout: 300_000
 
   @notebook notebook
   @root Path.expand("../../../..", __DIR__)

@@ -4,7 +4,6 @@ Code.require_file("member.exs", __DIR__)
 defmodule HordeGuideTest do
   use ExUnit.Case
   import Member, only: [call: 4]
-  @moduletag timeout: 300_000
 
   setup %{line: line} do
     dir = Path.join(System.tmp_dir!(), "horde_#{System.pid()}_#{line}")

@@ -121,7 +121,7 @@ defmodule MembersTest do
     pid = whereis(a, :hall)
     ref = Process.monitor(pid)
     Process.exit(pid, :kill)
-    assert_receive {:DOWN, ^ref, :process, ^pid, :killed}, 5000
+    assert_receive {:DOWN, ^ref, :process, ^pid, :killed}
     Ringnode.wait(fn -> enter(a, :hall) == 1 end)
   end
 

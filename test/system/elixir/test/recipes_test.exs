@@ -3,7 +3,6 @@ Code.require_file("member.exs", __DIR__)
 
 defmodule RecipesTest do
   use ExUnit.Case
-  @moduletag timeout: 300_000
 
   @modules [
     {"servers/recipes.md", ~w(Renderer Video Session Door SavedDoor)},
@@ -105,7 +104,7 @@ defmodule RecipesTest do
   defp stop(members) do
     for %{node: node} <- members, do: Node.monitor(node, true)
     for %{node: node} <- members, do: :erpc.cast(node, :erlang, :halt, [137])
-    for %{node: node} <- members, do: assert_receive({:nodedown, ^node}, 30_000)
+    for %{node: node} <- members, do: assert_receive({:nodedown, ^node})
   end
 
   defp call(node, supervisor, id, request),

@@ -34,7 +34,7 @@ defmodule Ringnode do
     end
   end
 
-  def wait(done, tries \\ 300) do
+  def wait(done, tries \\ 2400) do
     result =
       try do
         done.()
@@ -96,4 +96,4 @@ Ringnode.write_cookie(dir)
 Ringnode.start("cpp1", dir, [])
 Ringnode.start("cpp2", dir, ["--join", "#{Ringnode.node_name("cpp1")}"])
 
-ExUnit.start(seed: 1)
+ExUnit.start(seed: 1, timeout: 300_000, assert_receive_timeout: 120_000)

@@ -35,7 +35,7 @@ defmodule UserSupTest do
     pid = GenServer.whereis(via(:u2))
     ref = Process.monitor(pid)
     Process.exit(pid, :kill)
-    assert_receive {:DOWN, ^ref, :process, ^pid, :killed}, 5000
+    assert_receive {:DOWN, ^ref, :process, ^pid, :killed}
     Ringnode.wait(fn -> GenServer.call(via(:u2), :get) == 0 end)
   end
 

@@ -28,7 +28,7 @@ defmodule SupervisorringTest do
   defp wait_for_end(name) do
     if pid = Process.whereis(name) do
       ref = Process.monitor(pid)
-      assert_receive {:DOWN, ^ref, :process, ^pid, _reason}, 5000
+      assert_receive {:DOWN, ^ref, :process, ^pid, _reason}
     end
   end
 

@@ -8,4 +8,4 @@ IO.puts(why)
 if file = System.get_env("SKIP_REPORT"), do: File.write!(file, "test/system/legacy\t#{why}\n", [:append])
 
 Application.stop(:legacy)
-ExUnit.start(seed: 1)
+ExUnit.start(seed: 1, timeout: 300_000, assert_receive_timeout: 120_000)

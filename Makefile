@@ -1,15 +1,13 @@
 # `make help` and `make help-all` list the targets, and test/README.md maps the tests.
 
 JOBS  := $(or $(JOBS),$(shell sh scripts/jobs))
-SLOTS  = $$((7 * $(JOBS) / 2))
 BUILD ?= _build/release
 # Hex is never asked: the project has no dependency from there.
 export HEX_OFFLINE = 1
 # `make test-tools` puts promtool here.
 export PATH := $(PATH):$(CURDIR)/_build/tools
 # Many BEAMs share few processors here, so their idle schedulers must not spin.
-test test-all test-extra test-releases check lint-new: \
-  export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
+test test-all test-full lint-new: export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
 
 # Every target but a file is a command, whatever the tree has of that name.
 .PHONY: $(shell sed -n 's/^\([a-z][a-z0-9 -]*\):.*/\1/p' Makefile)
@@ -31,7 +29,7 @@ setup: ## install or name the missing tools and libraries
 # The program and the demo's workers, into priv/: what the OTP application ships.
 priv: $(BUILD)/build.ninja ## build the C++ program
 	@[ -x $(BUILD)/cnode/program/cli/ringnode ] || \
-	  echo "building the C++ program, once: about 4 minutes on 2 processors"
+	  echo "building the C++ program, once: 4 to 8 minutes on 2 processors"
 	@cmake --build $(BUILD) -j $(JOBS) --target ringnode counter visits
 	@cmake -E copy_if_different $(BUILD)/cnode/program/cli/ringnode priv/ringnode
 	@cmake -E copy_if_different $(BUILD)/cnode/examples/libcounter.so \
@@ -51,7 +49,7 @@ install: setup priv #! install ringnode and the C++ library in PREFIX
 
 # The OTP application; its compile hook makes `priv`.
 erl: ## build the application
-	@rebar3 compile
+	@rebar3 compile $(if $(LIST),>&2)
 
 demo: setup erl #! start a cluster on this machine, to try it out
 	@test/install/demo/demo.sh
@@ -130,34 +128,22 @@ release-binaries: package static
 
 ##@ Test
 
-# A first answer, within three minutes after `make build`.
-CHECK_SUITES = checkpoint child one_member shim
-check: build lint-tools #! run the quick checks and a few tests
-	@.ci/lint quick
-	@ctest --test-dir $(BUILD) -j $(SLOTS) --output-on-failure -R '^(unit.*|story|ringsim_replays)$$'
-	@test/system/ct/run.sh $(CHECK_SUITES:%=%_SUITE)
-	@echo "The quick checks passed. 'make test-all' runs CI's tests, and 'make lint' all checks."
+# test/run describes the arguments of these three, such as ONLY=ring_SUITE and PART=sim. CTest builds
+# the C++ tests that it needs while it runs the others.
+run_tests = BUILD=$(BUILD) JOBS=$(JOBS) test/run
 
-# test/system_tests.cmake lists the tests with BEAM nodes, and explains the slots. CTest builds the
-# C++ tests while it runs the others.
-CTEST = MAKEFLAGS= test/with-verdict ctest --test-dir $(BUILD) -C System \
-  -j $(SLOTS) --output-on-failure --no-tests=error --no-label-summary
+test: prepare-tests #! run the main tests, or ONLY='NAME...'
+	@$(run_tests) main
+
+test-all: prepare-tests docs-tools ## run CI's tests, in the commit's TURN; LIST=1 names them
+	@$(run_tests) all
+
+test-full: prepare-tests docs-tools ## run all tests that have not passed yet, or a PART of them
+	@$(run_tests) full
 
 # This also brings the list of tests up to date.
 prepare-tests: setup erl configure-tests
-	@cmake --build $(BUILD) -j $(JOBS) --target ringnode chaos_client
-
-# Most unit tests, a suite or more for each part, ExUnit, and some seeds of the simulator and chaos.
-test: prepare-tests #! run the main tests
-	@$(CTEST) --label-exclude 'long|extra'
-
-# Those, the other suites, more seeds, the upgrades, dependent projects and the documentation.
-test-all: prepare-tests docs-tools ## also run the long tests, and fresh seeds
-	@$(CTEST) --label-exclude extra
-
-# CI has no time for these, which test/README.md lists. The suite for ARM64 needs `make test-arm64`.
-test-extra: prepare-tests docs-tools ## run the tests that test-all leaves out
-	@$(CTEST) --label-regex extra -E arm64
+	@cmake --build $(BUILD) -j $(JOBS) --target ringnode >/dev/null
 
 # PostgreSQL, Chromium, Node.js and promtool. The tests that need a missing one are skipped.
 test-tools: docs-tools ## install the optional tools of the tests
@@ -167,63 +153,21 @@ test-tools: docs-tools ## install the optional tools of the tests
 newer-otp: ## install OTP 27 and 29 for the tests
 	@.ci/newer-otp
 
-##@ Test one part
-
-test-cpp: configure-tests ## run the C++ tests
-	@cmake --build $(BUILD) -j $(JOBS)
-	@ctest --test-dir $(BUILD) -j $(SLOTS) --output-on-failure
-
-test-erl: prepare-tests ## run all Common Test suites
-	@$(CTEST) -R _SUITE
-
-test-elixir: erl configure-tests ## run the ExUnit tests
-	@$(CTEST) -R '^(elixir|elixir_servers|manual|legacy_stand_in)$$'
-
-# Compares servers on demand with a real gen_server: make test-oracle SEED=5000 SEEDS=10000.
-test-oracle: erl ## compare servers with a real gen_server
-	@ORACLE_SEED=$(or $(SEED),1) ORACLE_SEEDS=$(or $(SEEDS),1000) test/system/ct/run.sh server_oracle_SUITE
-
-# The guides, the ticket shop, the ExUnit tests and the suites of the last release, unchanged.
-test-releases: build ## run the tests of the last release
-	@BUILD=$(abspath $(BUILD)) test/compat/releases/tests.sh
-
-# Small projects that have this one as a dependency: rebar3 (_checkouts, git)
-# and Mix (path, git), built as releases, and CMake. All are run.
-test-dependency: erl static ## build and run projects that depend on this one
-	@BUILD=$(abspath $(BUILD)) test/install/dependency/run.sh
-
-test-tutorials: erl ## follow the tutorials
-	@test/install/dependency/run.sh elixir_tutorial erlang_tutorial cpp_tutorial
-
-# The packages in a fresh Debian: as root, or it is skipped.
-test-packages: release-binaries ## install the packages in a fresh Debian
-	@[ "$$(id -u)" != 0 ] || scripts/setup debootstrap
-	@test/install/packages/run.sh _build/dist
-
-# New Mix and rebar3 projects use the application's package, without and with a compiler.
-test-app-package: static ## use the package in new Mix and rebar3 projects
-	@BUILD=$(abspath $(BUILD)) test/install/packages/application.sh
-
-# The ticket shop's own tests, and its release on three nodes through a kill and a deploy.
-test-example: erl ## test the ticket shop
-	@elixir test/install/example/ticket_shop.exs
-
 ##@ Test other platforms
 
-# What CI has no time for. It needs Debian, micromamba, and root.
-test-platforms: test-arm64 test-macos ## run the next two targets
-
+# These need Debian, micromamba and root.
 test-arm64: erl static-arm64 ## run the unit tests and a mixed ring under qemu
 	@scripts/setup qemu-user
 	@cmake --build _build/arm64 -j $(JOBS) --target unit_tests node_tests
-	@ctest --test-dir _build/arm64 -j $(SLOTS) --output-on-failure --no-tests=error -R '^unit'
+	@ctest --test-dir _build/arm64 --output-on-failure --no-tests=error -R '^unit'
 	@test/system/ct/run.sh arm64_SUITE
 	@elixir test/install/packages/hex_size.exs $$(scripts/package _build/arm64 _build/arm64)
 
 test-macos: setup erl configure-tests ## link for macOS, and run its code on Linux
 	@JOBS=$(JOBS) test/install/platforms/link-for-macos.sh
 	@cmake --build $(BUILD) --target ringnode_portable
-	@test/install/platforms/like-macos.sh $(BUILD) env $(CTEST) --label-regex portable
+	@test/install/platforms/like-macos.sh $(BUILD) env MAKEFLAGS= test/with-verdict \
+	  ctest --test-dir $(BUILD) -C System -j $$((7 * $(JOBS) / 2)) --output-on-failure -L portable
 
 # All tests on other releases of Debian, and rings of members on several: as root, an hour or more.
 interop: setup erl ## run all tests on other releases of Debian
@@ -285,7 +229,7 @@ bench: setup erl configure-tests ## run the benchmarks, or ROWS of them
 asan tsan: setup ## run the C++ tests with sanitizers
 	@cmake --preset $@ -DSUPERVISORRING_TESTS=ON >/dev/null
 	@cmake --build _build/$@ -j $(JOBS)
-	@ctest --test-dir _build/$@ --output-on-failure
+	@test/with-verdict ctest --test-dir _build/$@ -j $$((3 * $(JOBS))) --output-on-failure
 
 # Every fuzz harness for a minute, or SECONDS, guided by coverage. Inputs that reach something new
 # are kept in _build/fuzz/corpus, those that fail in _build/fuzz/found.

@@ -1,224 +1,221 @@
-# The tests with real BEAM nodes. They use the application that `make erl` has built, so CTest runs
-# them only with `-C System`. Those with the label `long` are left to `make test-all`. Those with
-# the label `extra` are left to `make test-extra` and `make test-platforms`.
-#
-# The Makefile gives CTest seven slots for every two CPUs. A test that computes takes three. One
-# that mostly waits for its nodes takes two, and a build at a low priority takes one.
+# The tests with real BEAM nodes. schedule.cmake explains the functions.
 
-# sr_system_test(NAME [LONG | EXTRA] [WAITS] [LOCK RESOURCE] [NEEDS FIXTURE] COMMAND ...)
-# The command runs in the root of the project, and may begin with VARIABLE=VALUE. CI adds up the
-# times of the tests for each value of the variable `kind`.
-function(sr_system_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "LONG;EXTRA;WAITS" "LOCK;NEEDS" COMMAND)
-  add_test(NAME ${name} CONFIGURATIONS System WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
-    COMMAND ${PROJECT_SOURCE_DIR}/.ci/stage ${kind}/${name}
-      env BUILD=${PROJECT_BINARY_DIR} ${arg_COMMAND})
-  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800
-    RESOURCE_LOCK "${arg_LOCK}" FIXTURES_REQUIRED "${arg_NEEDS}")
-  if(arg_LONG)
-    set_tests_properties(${name} PROPERTIES LABELS long)
-  elseif(arg_EXTRA)
-    set_tests_properties(${name} PROPERTIES LABELS extra)
-  endif()
-  # The tests that take turns would otherwise run alone at the end.
-  if(arg_LOCK)
-    set_tests_properties(${name} PROPERTIES COST 1000)
-  endif()
-  if(arg_WAITS)
-    set_tests_properties(${name} PROPERTIES PROCESSORS 2)
-  endif()
-endfunction()
-
-# ---- builds ------------------------------------------------------------------------------------
-
-# Each is a fixture, so the tests that do not need it run meanwhile.
-set(kind builds)
-
-# Only one Ninja can run in a folder. The higher `cost` goes first.
-function(sr_build fixture cost)
-  sr_system_test(build_${fixture} ${ARGN} LOCK ninja)
-  set_tests_properties(build_${fixture} PROPERTIES
-    FIXTURES_SETUP ${fixture} COST ${cost} TIMEOUT 3600)
-endfunction()
-sr_build(main_tests 1900 COMMAND test/build.sh main_tests)
-# This is the longest path of `make test`. With fewer slots it ends last, on one processor.
-set_tests_properties(build_main_tests PROPERTIES PROCESSORS 5)
-sr_build(clients 1800 LONG COMMAND test/build.sh client_tests)
-sr_build(everything 1700 LONG COMMAND test/build.sh all)
+# These targets are built already, and other tests use them meanwhile.
 set(make make --no-print-directory -o setup -o erl -o priv JOBS=1)
-sr_build(prebuilt 1600 LONG NEEDS everything COMMAND ${make} static)
-
-# Each folder of ct/ has at least one of these.
-set(main_suites checkpoint child commands connected dist distributed_supervisor everyday exec
-  gen_serverring handoff_cpp layers messages mixed server server_habits shim two_languages)
-list(TRANSFORM main_suites APPEND _SUITE OUTPUT_VARIABLE modules)
-sr_system_test(compile_main_suites COMMAND test/system/ct/compile.sh ${modules})
-set_tests_properties(compile_main_suites PROPERTIES
-  FIXTURES_SETUP main_suites COST 2000 PROCESSORS 2)
-sr_system_test(compile_suites LONG NEEDS main_suites
-  COMMAND test/system/ct/compile.sh --other-suites)
-set_tests_properties(compile_suites PROPERTIES FIXTURES_SETUP suites COST 2000)
-
-sr_system_test(build_last_release LONG COMMAND .ci/in-background 5 test/compat/releases/build.sh)
-set_tests_properties(build_last_release PROPERTIES
-  FIXTURES_SETUP last_release PROCESSORS 1 TIMEOUT 3600)
-
-# ---- fresh seeds of the simulator --------------------------------------------------------------
-
-set(kind fresh-simulations)
-set(fresh LONG NEEDS main_tests COMMAND $<TARGET_FILE:ringsim> --seeds 0 --fresh)
-sr_system_test(ringsim_fresh ${fresh})
-sr_system_test(ringsim_fresh_serverring ${fresh} --serverring)
-sr_system_test(ringsim_fresh_mixed ${fresh} --class mixed --steps 24)
-sr_system_test(ringsim_fresh_disasters ${fresh} --class disasters)
-sr_system_test(ringsim_fresh_proxies ${fresh} --class servers --beams 2 --cpp-beside-beams)
-foreach(class servers deploys bank durable lasting)
-  sr_system_test(ringsim_fresh_${class} ${fresh} --class ${class} --policy unset)
-endforeach()
+sr_fixture(prebuilt LOCK ninja COMMAND ${make} static)
+sr_fixture(last_release COMMAND .ci/in-background 5 test/compat/releases/build.sh)
+set_tests_properties(build_last_release PROPERTIES PROCESSORS 1)
 
 # ---- Common Test -------------------------------------------------------------------------------
 
-set(kind suites)
-# `make test-macos` runs the tests with the label `portable`.
-set(portable_suites ${main_suites} data_dir port quarantine)
-# It uses /dev/fd, which Linux has only through /proc.
-list(REMOVE_ITEM portable_suites commands)
-set(suites_on_otp_29 bystanders calls_in_moves checkpoint one_member server_habits)
-set(extra_suites_on_otp_29 guest membership server server_oracle)
+# Each folder of system/ct/ has at least one of these.
+set(main_suites checkpoint child commands connected dist distributed_supervisor everyday exec
+  gen_serverring handoff_cpp layers messages mixed server server_habits shim two_languages)
+list(TRANSFORM main_suites APPEND _SUITE)
+sr_fixture(main_suites WAITS COMMAND test/system/ct/compile.sh ${main_suites})
+sr_fixture(suites NEEDS main_suites COMMAND test/system/ct/compile.sh --other-suites)
 
-file(GLOB suites CONFIGURE_DEPENDS system/ct/*/*_SUITE.erl chaos/soak/*_SUITE.erl)
-list(TRANSFORM suites REPLACE ".*/(.*)_SUITE.erl" "\\1")
-foreach(suite ${suites})
-  set(options LONG NEEDS suites)
+set(suites_with_the_last_release
+  direct_exec ensure handler_starts removal rows runbook tracing volume)
+list(TRANSFORM suites_with_the_last_release APPEND _SUITE)
+
+# sr_suite(TEST SUITE OPTION_OF_SR_SCHEDULE... [WITH VARIABLE=VALUE...])
+function(sr_suite name suite)
+  cmake_parse_arguments(PARSE_ARGV 2 arg "" "" WITH)
+  set(needs suites)
   if(suite IN_LIST main_suites)
-    set(options NEEDS main_suites)
-  elseif(suite STREQUAL "arm64")
-    set(options EXTRA NEEDS suites)
+    set(needs main_suites)
+  elseif(suite IN_LIST suites_with_the_last_release)
+    list(APPEND needs last_release)
+  elseif(suite STREQUAL twin_SUITE)
+    list(APPEND needs BUILDS client_tests)
   endif()
-  sr_system_test(${suite}_SUITE ${options} WAITS COMMAND test/system/ct/suite.sh ${suite}_SUITE)
+  sr_system_test(${name} ${arg_UNPARSED_ARGUMENTS} WAITS NEEDS ${needs}
+    COMMAND ${arg_WITH} test/system/ct/suite.sh ${suite})
+endfunction()
+
+file(GLOB suite_files CONFIGURE_DEPENDS system/ct/*/*_SUITE.erl)
+# It needs `make test-arm64`.
+list(FILTER suite_files EXCLUDE REGEX /arm64_SUITE)
+foreach(file ${suite_files})
+  cmake_path(GET file STEM suite)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+  file(READ ${file} source)
+  set(part system)
+  set(when ALWAYS)
+  if(suite IN_LIST main_suites)
+    set(when MAIN)
+  endif()
+
+  # The group `postgres` repeats a suite's cases, and so takes turns, except in a conformance suite.
+  if(source MATCHES "{group, postgres}" AND NOT suite MATCHES conformance)
+    sr_suite(${suite} ${suite} ${when} WITH STORE=embedded)
+    sr_suite(${suite}-postgres ${suite} EVERY 3 WITH STORE=postgres)
+  else()
+    sr_suite(${suite} ${suite} ${when})
+  endif()
+
+  # wire_kit checks times for its suites.
+  if(source MATCHES "promptness|wire_kit")
+    set(part timed)
+    sr_suite(timed_${suite} ${suite} WITH TIMED=1)
+    set_tests_properties(timed_${suite} PROPERTIES RUN_SERIAL TRUE)
+  endif()
 endforeach()
-# The longest of the main suites would otherwise run alone at the end.
-set_tests_properties(mixed_SUITE messages_SUITE PROPERTIES COST 500)
-set_property(TEST twin_SUITE APPEND PROPERTY FIXTURES_REQUIRED clients)
-set_property(TEST removal_SUITE rows_SUITE runbook_SUITE volume_SUITE tracing_SUITE
-  direct_exec_SUITE ensure_SUITE handler_starts_SUITE
-  APPEND PROPERTY FIXTURES_REQUIRED last_release)
-# `make uptime` also runs it with PostgreSQL.
-set_tests_properties(uptime_SUITE PROPERTIES ENVIRONMENT STORE=embedded)
-foreach(suite ${suites_on_otp_29} ${extra_suites_on_otp_29})
-  set(length LONG)
-  if(suite IN_LIST extra_suites_on_otp_29)
-    set(length EXTRA)
-  endif()
-  sr_system_test(${suite}_SUITE-29 ${length} WAITS NEEDS suites
-    COMMAND test/system/ct/suite.sh ${suite}_SUITE-29)
+
+set(part system)
+foreach(suite bystanders calls_in_moves checkpoint one_member server_habits)
+  sr_suite(${suite}_SUITE-29 ${suite}_SUITE-29 EVERY 3)
+endforeach()
+foreach(suite guest membership server server_oracle)
+  sr_suite(${suite}_SUITE-29 ${suite}_SUITE-29)
 endforeach()
 
 # ---- ExUnit ------------------------------------------------------------------------------------
 
-set(kind ExUnit)
 # The tests with this lock share the machine's epmd, or build in the project's directories.
-sr_system_test(elixir_servers LOCK checkout COMMAND elixir test/system/elixir/server_test.exs)
-sr_system_test(legacy_stand_in LOCK checkout COMMAND sh -c "cd test/system/legacy && mix test")
-sr_system_test(elixir LOCK checkout
-  COMMAND sh -c "cd test/system/elixir && mix test --exclude page")
-sr_system_test(manual LONG LOCK checkout
-  COMMAND sh -c "cd test/system/elixir && mix test --only page")
-sr_system_test(elixir-29 LONG LOCK checkout COMMAND test/install/platforms/newest-elixir.sh exunit)
+set(mix_test "cd test/system/elixir && mix test")
+sr_system_test(elixir MAIN LOCK checkout COMMAND sh -c "${mix_test} --exclude page")
+sr_system_test(elixir_servers MAIN LOCK checkout COMMAND elixir test/system/elixir/server_test.exs)
+sr_system_test(legacy_stand_in MAIN LOCK checkout
+  COMMAND sh -c "cd test/system/legacy && mix test")
+sr_system_test(manual ALWAYS LOCK checkout COMMAND sh -c "${mix_test} --only page")
+set(newest_elixir test/install/platforms/newest-elixir.sh)
+sr_system_test(elixir-29 EVERY 3 LOCK checkout COMMAND ${newest_elixir} exunit)
 
-list(TRANSFORM portable_suites APPEND _SUITE)
-set_property(TEST ${portable_suites} elixir elixir_servers APPEND PROPERTY LABELS portable)
+sr_system_test(reports ALWAYS NEEDS main_suites COMMAND test/system/reports.sh)
 
-# ---- chaos, deploys and upgrades (chaos/README.md) ---------------------------------------------
+# `make test-macos` runs these. commands_SUITE uses /dev/fd, which Linux has only through /proc.
+set(portable_tests ${main_suites} data_dir_SUITE port_SUITE quarantine_SUITE elixir elixir_servers)
+list(REMOVE_ITEM portable_tests commands_SUITE)
+set_property(TEST ${portable_tests} APPEND PROPERTY LABELS portable)
 
-set(kind chaos)
-# The load of a run keeps one CPU busy, so they take turns.
-function(sr_chaos_test name command)
+# ---- chaos and deploys (chaos/README.md) -------------------------------------------------------
+
+set(part chaos)
+# sr_chaos(TEST COMMAND_OF_RUN_SH OPTION_OF_SR_SCHEDULE... [WITH VARIABLE=VALUE...])
+# The load of a run keeps one CPU busy, so only one runs at a time.
+function(sr_chaos name command)
   cmake_parse_arguments(PARSE_ARGV 2 arg "" "" WITH)
-  sr_system_test(${name} ${arg_UNPARSED_ARGUMENTS} LOCK chaos
+  sr_system_test(${name} ${arg_UNPARSED_ARGUMENTS} LOCK chaos BUILDS chaos_client
     COMMAND JOBS=1 ${arg_WITH} test/chaos/run.sh ${command})
 endfunction()
 
-sr_chaos_test(chaos_checker unit LONG)
-sr_chaos_test(chaos_first_seeds chaos LONG WITH SEED=428)
-sr_chaos_test(chaos_c_nodes chaos WITH SEED=1 SEEDS=2 POLICY=quorum EVENTS=kill_c_nodes)
-sr_chaos_test(chaos_alone chaos LONG WITH SEED=9103 SEEDS=2 POLICY=quorum MEMBERS=1)
-sr_chaos_test(chaos_pair chaos LONG WITH SEED=9103 SEEDS=2 POLICY=quorum MEMBERS=2)
-sr_chaos_test(chaos_next_seeds chaos EXTRA WITH SEED=429 SEEDS=4)
-sr_chaos_test(chaos_most_faults chaos EXTRA WITH SEED=433 SEEDS=9)
-sr_chaos_test(chaos_bank chaos LONG WITH SEED=2964 POLICY=quorum BANK=1)
-sr_chaos_test(chaos_bank_more chaos EXTRA WITH SEED=2965 POLICY=quorum BANK=1)
-sr_chaos_test(chaos_postgres chaos EXTRA WITH SEED=104 SEEDS=2 STORE=postgres)
-sr_chaos_test(chaos_postgres_bank chaos LONG WITH SEED=106 STORE=postgres BANK=1)
-sr_chaos_test(chaos_postgres_bank_more chaos EXTRA WITH SEED=107 STORE=postgres BANK=1)
-sr_chaos_test(chaos_large_store chaos EXTRA
-  WITH SEED=83 EVENTS=replace STATES=200000 KINDS=mixed_on_demand)
-sr_chaos_test(chaos_5100012 chaos EXTRA WITH SEED=5100012 STATES=0)
-sr_chaos_test(chaos_durable chaos EXTRA WITH CLASS=durable SEED=13 SEEDS=2 JOBS=2)
-sr_chaos_test(chaos_far chaos LONG WITH CLASS=durable SEED=15)
-sr_chaos_test(chaos_lasting chaos LONG WITH CLASS=lasting SEED=5 SEEDS=2 JOBS=2)
-sr_chaos_test(chaos_lasting_more chaos EXTRA WITH CLASS=lasting SEED=7 SEEDS=2 JOBS=2)
-sr_chaos_test(chaos_supervisor chaos LONG WITH CLASS=supervisor SEED=1 SEEDS=2 JOBS=2)
-sr_chaos_test(chaos_supervisor_more chaos EXTRA WITH CLASS=supervisor SEED=3 SEEDS=4 JOBS=2)
-sr_chaos_test(chaos_crashes chaos LONG WITH CLASS=crashes SEED=4 SEEDS=2 JOBS=2)
-sr_chaos_test(chaos_crashes_more chaos EXTRA WITH CLASS=crashes SEED=6 SEEDS=2 JOBS=2)
-sr_chaos_test(chaos_newcomers chaos LONG WITH CLASS=newcomers SEED=1 SEEDS=2 JOBS=2)
-sr_chaos_test(chaos_newcomers_postgres chaos EXTRA
+sr_chaos(chaos_checker unit ALWAYS)
+sr_chaos(chaos_planted_loss planted EVERY 3)
+sr_chaos(chaos_c_nodes chaos MAIN WITH SEED=1 POLICY=quorum EVENTS=kill_c_nodes)
+
+sr_chaos(chaos_bank chaos EVERY 3 WITH SEED=2964 POLICY=quorum BANK=1)
+sr_chaos(chaos_postgres_bank chaos EVERY 3 WITH SEED=106 STORE=postgres BANK=1)
+sr_chaos(chaos_first_seeds chaos EVERY 3 WITH SEED=428)
+sr_chaos(chaos_lasting chaos EVERY 3 WITH CLASS=lasting SEED=5 SEEDS=2 JOBS=2)
+sr_chaos(chaos_isolation chaos EVERY 3 WITH CLASS=isolation SEED=1)
+sr_chaos(chaos_far chaos EVERY 3 WITH CLASS=durable SEED=15)
+sr_chaos(chaos_supervisor chaos EVERY 3 WITH CLASS=supervisor SEED=1 SEEDS=2 JOBS=2)
+sr_chaos(chaos_crashes chaos EVERY 3 WITH CLASS=crashes SEED=4 SEEDS=2 JOBS=2)
+sr_chaos(chaos_newcomers chaos EVERY 3 WITH CLASS=newcomers SEED=1 SEEDS=2 JOBS=2)
+sr_chaos(chaos_alone chaos EVERY 3 WITH SEED=9103 SEEDS=2 POLICY=quorum MEMBERS=1)
+sr_chaos(chaos_pair chaos EVERY 3 WITH SEED=9103 SEEDS=2 POLICY=quorum MEMBERS=2)
+sr_chaos(deploys_with_faults chaos EVERY 3 WITH SEED=1824)
+sr_chaos(chaos_c_nodes_more chaos EVERY 3 WITH SEED=2 POLICY=quorum EVENTS=kill_c_nodes)
+
+sr_chaos(chaos_next_seeds chaos WITH SEED=429 SEEDS=4)
+sr_chaos(chaos_most_faults chaos WITH SEED=433 SEEDS=9)
+sr_chaos(chaos_bank_more chaos WITH SEED=2965 POLICY=quorum BANK=1)
+sr_chaos(chaos_postgres chaos WITH SEED=104 SEEDS=2 STORE=postgres)
+sr_chaos(chaos_postgres_bank_more chaos WITH SEED=107 STORE=postgres BANK=1)
+sr_chaos(chaos_large_store chaos WITH SEED=83 EVENTS=replace STATES=200000 KINDS=mixed_on_demand)
+sr_chaos(chaos_5100012 chaos WITH SEED=5100012 STATES=0)
+sr_chaos(chaos_durable chaos WITH CLASS=durable SEED=13 SEEDS=2 JOBS=2)
+sr_chaos(chaos_lasting_more chaos WITH CLASS=lasting SEED=7 SEEDS=2 JOBS=2)
+sr_chaos(chaos_supervisor_more chaos WITH CLASS=supervisor SEED=3 SEEDS=4 JOBS=2)
+sr_chaos(chaos_crashes_more chaos WITH CLASS=crashes SEED=6 SEEDS=2 JOBS=2)
+sr_chaos(chaos_newcomers_postgres chaos
   WITH CLASS=newcomers STORE=postgres SEED=72005 SEEDS=2 JOBS=2)
-sr_chaos_test(chaos_newcomers_more chaos EXTRA WITH CLASS=newcomers SEED=3 SEEDS=6 JOBS=2)
-sr_chaos_test(chaos_isolation chaos LONG WITH CLASS=isolation SEED=1)
-sr_chaos_test(chaos_burst chaos EXTRA WITH CLASS=isolation EVENTS=burst SEED=1)
-sr_chaos_test(chaos_slow_replies chaos EXTRA WITH CLASS=isolation EVENTS=slow_replies SEED=1)
-sr_chaos_test(chaos_deadly_activation chaos EXTRA WITH CLASS=isolation EVENTS=poison SEED=101)
-sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824)
-sr_chaos_test(deploys_with_more_faults chaos EXTRA WITH SEED=1825)
-# The members of the first have no settings. `make test-upgrade` also runs both with PostgreSQL.
-sr_chaos_test(upgrade upgrade LONG NEEDS last_release WITH STORE=embedded POLICY=keep_all SEED=1)
-sr_chaos_test(upgrade_quorum upgrade EXTRA NEEDS last_release
-  WITH STORE=embedded POLICY=quorum SEED=2)
-sr_system_test(deploys EXTRA LOCK checkout
+sr_chaos(chaos_newcomers_more chaos WITH CLASS=newcomers SEED=3 SEEDS=6 JOBS=2)
+sr_chaos(chaos_burst chaos WITH CLASS=isolation EVENTS=burst SEED=1)
+sr_chaos(chaos_slow_replies chaos WITH CLASS=isolation EVENTS=slow_replies SEED=1)
+sr_chaos(chaos_deadly_activation chaos WITH CLASS=isolation EVENTS=poison SEED=101)
+sr_chaos(deploys_with_more_faults chaos WITH SEED=1825)
+
+sr_system_test(deploys LOCK checkout
   COMMAND SEED=1 REPLACEMENTS=14 STATES=2000 test/chaos/run.sh deploys)
 foreach(size 1 2 5)
-  sr_system_test(deploys_of_${size} EXTRA LOCK checkout COMMAND
+  sr_system_test(deploys_of_${size} LOCK checkout COMMAND
     MEMBERS=${size} STORE=embedded SEED=1 REPLACEMENTS=16 STATES=2000 test/chaos/run.sh deploys)
 endforeach()
 
-# ---- releases, packages and dependent projects -------------------------------------------------
+sr_suite(soak_SUITE soak_SUITE EVERY 2)
+# `make uptime` also runs it with PostgreSQL.
+sr_suite(uptime_SUITE uptime_SUITE EVERY 2 WITH STORE=embedded)
 
-set(kind packages)
-sr_system_test(released_programs LONG LOCK checkout
+# ---- the same with the machine to themselves, so that the promised times count -----------------
+
+set(part timed)
+function(sr_timed_chaos name command)
+  sr_chaos(timed_${name} ${command} WITH TIMED=1 ${ARGN})
+  set_tests_properties(timed_${name} PROPERTIES RUN_SERIAL TRUE)
+endfunction()
+
+sr_timed_chaos(chaos chaos SEED=428 SEEDS=2)
+sr_timed_chaos(chaos_bank chaos SEED=2964 POLICY=quorum BANK=1)
+sr_timed_chaos(chaos_postgres_bank chaos SEED=106 STORE=postgres BANK=1)
+sr_timed_chaos(chaos_durable chaos CLASS=durable SEED=13 SEEDS=3)
+sr_timed_chaos(chaos_isolation chaos CLASS=isolation SEED=1)
+sr_timed_chaos(chaos_burst chaos CLASS=isolation EVENTS=burst,slow_replies SEED=1)
+sr_timed_chaos(chaos_lasting chaos CLASS=lasting SEED=5 SEEDS=4)
+sr_timed_chaos(chaos_supervisor chaos CLASS=supervisor SEED=1)
+sr_timed_chaos(chaos_crashes chaos CLASS=crashes SEED=4 SEEDS=2)
+sr_timed_chaos(chaos_newcomers chaos CLASS=newcomers SEED=1)
+sr_timed_chaos(deploys deploys STORE=embedded SEED=1 REPLACEMENTS=14 STATES=2000)
+
+# ---- the last release --------------------------------------------------------------------------
+
+set(part compat)
+# The members of the first have no settings. `make test-upgrade` also runs both with PostgreSQL.
+sr_chaos(upgrade upgrade EVERY 3 NEEDS last_release WITH STORE=embedded POLICY=keep_all SEED=1)
+sr_chaos(upgrade_quorum upgrade NEEDS last_release WITH STORE=embedded POLICY=quorum SEED=2)
+sr_system_test(released_programs EVERY 3 LOCK checkout
   COMMAND test/compat/releases/tests.sh --programs)
-sr_system_test(released_suites EXTRA WAITS
+sr_system_test(released_suites WAITS BUILDS client_tests
   COMMAND SUITES_AT_ONCE=1 test/compat/releases/tests.sh --suites)
-sr_system_test(own_tools LONG COMMAND test/install/packages/own_tools.sh)
-sr_system_test(docs LONG LOCK checkout COMMAND ${make} docs)
-# These run Ninja themselves, so they wait until the builds have ended.
-sr_system_test(packages EXTRA LOCK checkout NEEDS prebuilt COMMAND ${make} test-packages)
-sr_system_test(dependency LONG LOCK checkout NEEDS prebuilt COMMAND ${make} test-dependency)
-sr_system_test(app_package LONG LOCK checkout NEEDS prebuilt COMMAND ${make} test-app-package)
-sr_system_test(workers EXTRA NEEDS prebuilt COMMAND test/install/dependency/workers.sh)
-sr_system_test(workers-29 EXTRA NEEDS prebuilt
-  COMMAND test/install/platforms/newest-elixir.sh workers)
-sr_system_test(readme-29 EXTRA LOCK checkout NEEDS prebuilt
-  COMMAND test/install/platforms/newest-elixir.sh readme)
-sr_system_test(example LONG COMMAND ${make} test-example)
-sr_system_test(example-29 EXTRA COMMAND test/install/platforms/newest-elixir.sh shop)
+set_tests_properties(released_suites PROPERTIES TIMEOUT 7200)
+
+# ---- packages and dependent projects -----------------------------------------------------------
+
+set(part install)
+set(dependency test/install/dependency)
+# These build in the checkout, some of them with Ninja.
+set(in_checkout LOCK checkout ninja NEEDS prebuilt)
+sr_system_test(own_tools ALWAYS COMMAND test/install/packages/own_tools.sh)
+sr_system_test(docs ALWAYS LOCK checkout COMMAND ${make} docs)
+
+# Each of these builds and runs a project that depends on this one.
+foreach(way readme rebar_checkouts mix_git rebar_git cmake_user cluster_example zstd_example
+    static_postgres)
+  sr_system_test(dependency_${way} EVERY 3 ${in_checkout}
+    COMMAND ${dependency}/run.sh ${way})
+endforeach()
+foreach(language elixir erlang cpp)
+  sr_system_test(tutorial_${language} ${in_checkout}
+    COMMAND ${dependency}/run.sh ${language}_tutorial)
+endforeach()
+
+sr_system_test(app_package EVERY 3 ${in_checkout}
+  COMMAND test/install/packages/application.sh)
+sr_system_test(example EVERY 3 COMMAND elixir test/install/example/ticket_shop.exs)
+sr_system_test(example-29 COMMAND ${newest_elixir} shop)
+sr_system_test(workers ${in_checkout} COMMAND ${dependency}/workers.sh)
+sr_system_test(workers-29 ${in_checkout} COMMAND ${newest_elixir} workers)
+sr_system_test(readme-29 ${in_checkout} COMMAND ${newest_elixir} readme)
+
+sr_fixture(packages LOCK checkout ninja COMMAND ${make} release-binaries)
+sr_system_test(packages NEEDS packages COMMAND test/install/packages/run.sh _build/dist)
 
 # ---- benchmarks --------------------------------------------------------------------------------
 
 if(SUPERVISORRING_BENCH)
-  set(kind benchmarks)
-  sr_system_test(bench_smoke EXTRA NEEDS everything
-    COMMAND test/bench/smoke.sh ${PROJECT_BINARY_DIR})
+  set(part bench)
+  sr_system_test(bench_smoke BUILDS all COMMAND test/bench/smoke.sh ${PROJECT_BINARY_DIR})
   set_tests_properties(bench_smoke PROPERTIES RUN_SERIAL TRUE)
 endif()
-
-# ---- slots -------------------------------------------------------------------------------------
-
-get_directory_property(tests TESTS)
-foreach(test ${tests})
-  get_test_property(${test} PROCESSORS slots)
-  if(NOT slots)
-    set_tests_properties(${test} PROPERTIES PROCESSORS 3)
-  endif()
-endforeach()

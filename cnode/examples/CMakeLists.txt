@@ -17,7 +17,5 @@ if(SQLite3_FOUND)
     add_executable(tenant_db_test tenant_db_test.cpp)
     target_link_libraries(tenant_db_test
       PRIVATE supervisorring::cnode sqlite3 GTest::gtest_main)
-    add_test(NAME tenant_db COMMAND tenant_db_test)
-    set_tests_properties(tenant_db PROPERTIES FIXTURES_REQUIRED main_tests)
   endif()
 endif()

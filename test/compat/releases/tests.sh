@@ -4,8 +4,8 @@
 #
 #   tests.sh               runs all parts
 #   tests.sh PART...       `guides`, `elixir`, `servers`, `shop`, or a suite such as child_SUITE
-#   tests.sh --suites      runs each suite in which a line has changed or gone since
-#   tests.sh --programs    runs `servers`, and each other part in which that is so
+#   tests.sh --suites      runs all suites
+#   tests.sh --programs    runs `servers`, and each other part in which a line has changed or gone
 #
 # CTest runs the last two. The remaining parts run anyway as today's tests.
 # shellcheck disable=SC2016,SC2317  # xargs calls the functions, and the backticks are Markdown.
@@ -57,18 +57,10 @@ compile_suites() {
   elixir -e 'IO.write(:code.lib_dir(:elixir))' >"$tree/_build/test/elixir_lib"
 }
 
-# Prints the code blocks of a page, and any other file whole. A suite loses its comments, its lists
-# of cases, and the cases that are known to differ.
+# Prints the code blocks of a page, and any other file whole.
 code_of() {
-  local known
   case $1 in
     *.md) sed -n '/^ *```./,/^ *```$/p' "$1" ;;
-    *_SUITE.erl)
-      known=$(sed -nE "s/^$(basename "$1" .erl):(\w+) .*/|\1/p" \
-        test/compat/releases/differences.txt)
-      awk -v first="^(all|groups${known//$'\n'/})[(]" \
-        '$0 ~ first { skips = 1 } !skips && !/^ *(%|$)/; /^[^%]*[.]$/ { skips = 0 }' "$1"
-      ;;
     *) cat "$1" ;;
   esac
 }
@@ -78,8 +70,8 @@ changed() {
   local file today
   git ls-tree -r --name-only "$commit" -- "$@" | while read -r file; do
     # Release 0.10 is the last one with these folders directly below test/.
-    today=$(sed -E 's,^test/(ct|elixir)/,test/system/\1/,; s,^test/example,test/install/example,' \
-      <<<"$file")
+    today=${file/#test\/elixir/test/system/elixir}
+    today=${today/#test\/example/test/install/example}
     [ -f "$today" ] || today=/dev/null
     if grep -q '^<' <(diff <(code_of "$tree/$file") <(code_of "$today")); then
       echo "$file"
@@ -92,12 +84,6 @@ changed_programs() {
   [ -z "$(changed README.md guides)" ] || echo guides
   [ -z "$(changed test/elixir/{lib,test/{library,members,user_sup}_test.exs})" ] || echo elixir
   [ -z "$(changed examples test/example)" ] || echo shop
-}
-
-changed_suites() {
-  while read -r suite; do
-    [ -z "$(changed "$(cd "$tree" && echo test/ct/*/"$suite".erl)")" ] || echo "$suite"
-  done <"$tree/suites"
 }
 
 run_part() {
@@ -140,7 +126,7 @@ export -f run_part judge
 judge_each() { xargs -r -P "$1" -n 1 bash -c 'judge "$0"'; }
 
 if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
-  printf 'test-releases\tThe history of this checkout lacks release %s.\n' "$release" \
+  printf 'its tests\tThe history of this checkout lacks release %s.\n' "$release" \
     >>"${SKIP_REPORT:-/dev/stdout}"
   exit
 fi
@@ -148,7 +134,7 @@ unpack
 case ${1:-} in
   "") parts=$(printf '%s\n' servers guides elixir shop | cat - "$tree/suites") ;;
   --programs) parts=$(changed_programs) ;;
-  --suites) parts=$(changed_suites) ;;
+  --suites) parts=$(<"$tree/suites") ;;
   *) parts=$(printf '%s\n' "$@") ;;
 esac
 [[ $parts != *_SUITE* ]] || grep _SUITE <<<"$parts" | compile_suites

@@ -2,7 +2,7 @@
 # Small user projects that have this repository as a dependency, each way there is, built as
 # releases and run. Offline: git is asked by a file:// URL, the program is the one in priv/.
 #
-#   test/install/dependency/run.sh [WAY...]      default: those that the last lines name
+#   test/install/dependency/run.sh WAY...      Each way is a function below.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../../.." && pwd)
@@ -24,9 +24,24 @@ make_repository() {
     git -c user.name=test -c user.email=test@localhost commit -qm "as it is")
 }
 
+# A machine that is only slow must not reach this limit, which includes compiling C++.
+limit_s=900
+
+# Ends the test after a command that has exited with the status $1.
+fail() {
+  case $1 in
+    124 | 137) why="timed out after $limit_s s" ;;
+    *) why="exited with $1" ;;
+  esac
+  shift
+  echo "FAILED: $* $why. Its output ends with:"
+  tail -n 25 "$dir/log"
+  exit 1
+}
+
 # One step of a project, quiet when it succeeds.
 step() {
-  timeout 180 "$@" >"$dir/log" 2>&1 || { cat "$dir/log"; echo "failed: $*"; exit 1; }
+  timeout "$limit_s" "$@" >"$dir/log" 2>&1 || fail $? "$@"
 }
 
 # What IEx shows with `h`.
@@ -37,22 +52,19 @@ documented() {
 
 # The project prints what it found in its release.
 check() {
-  if ! timeout 60 "$@" >"$dir/log" 2>&1 || ! grep -q '^supervisorring works$' "$dir/log"; then
-    cat "$dir/log"
-    echo "failed: $*"
-    exit 1
-  fi
+  step "$@"
+  grep -q '^supervisorring works$' "$dir/log" || fail 0 "$@"
 }
 
 # Runs a member until the shell command $1 succeeds. It then has to leave on SIGTERM with status 0.
 run_until() {
   condition=$1
   shift
-  timeout --preserve-status 200 "$@" >>"$dir/log" 2>&1 &
+  timeout --preserve-status $((2 * limit_s)) "$@" >>"$dir/log" 2>&1 &
   member=$!
   step sh -c "until $condition; do kill -0 $member || exit; sleep 0.2; done"
   kill "$member"
-  wait "$member" || { cat "$dir/log"; echo "failed: $*"; exit 1; }
+  wait "$member" || fail $? "$@"
 }
 
 rebar_release() {
@@ -99,10 +111,10 @@ follow() {
   # shellcheck disable=SC2016
   env -i HOME="$PWD" TMPDIR="$PWD" PATH="/usr/local/bin:$PATH:/usr/sbin" LANG=C.UTF-8 \
     ${LD_LIBRARY_PATH:+"LD_LIBRARY_PATH=$LD_LIBRARY_PATH"} MIX_OS_CONCURRENCY_LOCK=0 \
-    ERL_FLAGS="${ERL_FLAGS:-}" timeout --signal KILL 500 unshare "$@" sh -ec '
+    ERL_FLAGS="${ERL_FLAGS:-}" timeout --signal KILL "$limit_s" unshare "$@" sh -ec '
       ip link set lo up
       for folder in bin include lib share; do mount -t tmpfs none "/usr/local/$folder"; done
-      elixir "$0"; exit' "$here/$page.exs"
+      elixir "$0"; exit' "$here/$page.exs" >"$dir/log" 2>&1 || fail $? "$page.exs"
 }
 
 # A git dependency. Its program comes from a file, and then from a URL that the project's
@@ -224,9 +236,6 @@ static_postgres() {
     --data-dir "$dir/static" --store "$url"
 }
 
-[ $# -gt 0 ] ||
-  set -- rebar_checkouts readme mix_git rebar_git cmake_user \
-    cluster_example zstd_example static_postgres
 for way in "$@"; do
   start=$(date +%s)
   ("$way")

@@ -25,6 +25,7 @@ skip() {
 }
 grep -q '^ID=debian' /etc/os-release || skip "this is no Debian"
 [ "$(id -u)" = 0 ] || skip "only root can install them"
+"$here/../../../scripts/setup" debootstrap
 command -v debootstrap >/dev/null || skip "there is no debootstrap"
 
 start=$(date +%s)

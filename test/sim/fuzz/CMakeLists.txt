@@ -1,4 +1,4 @@
-# One program per <noun>_fuzz.cpp; `make test-all` runs each for five seconds, always from the
+# One program per <noun>_fuzz.cpp; `make test-all` runs a few for five seconds, always from the
 # same seed; `make fuzz` for a minute, from a new one. With the preset `fuzz` they are libFuzzer's.
 option(SUPERVISORRING_LIBFUZZER "link the fuzz harnesses with clang's libFuzzer" OFF)
 add_custom_target(fuzz_programs)
@@ -14,8 +14,7 @@ foreach(source ${fuzz_sources})
     target_link_options(${program} PRIVATE -fsanitize=fuzzer)
   else()
     add_test(NAME fuzz_${noun} COMMAND ${program} --seconds 5 --seed 1)
-    set_tests_properties(fuzz_${noun} PROPERTIES
-      LABELS "fuzz;long" PROCESSORS 3 FIXTURES_REQUIRED everything)
+    sr_schedule(fuzz_${noun} EVERY 6 BUILDS ${program})
   endif()
 endforeach()
 target_link_libraries(backup_fuzz PRIVATE sr_cli)

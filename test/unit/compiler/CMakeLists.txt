@@ -10,10 +10,9 @@ add_test(NAME diagnostics COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/diagnostics.sh ${C
 add_test(NAME diagnostics_clang COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/diagnostics.sh ${SR_CLANG}
   -std=c++20
   -I${Boost_INCLUDE_DIRS})
-set_tests_properties(diagnostics_clang PROPERTIES SKIP_RETURN_CODE 77)
 add_test(NAME old_boost COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/old_boost.sh ${PROJECT_BINARY_DIR})
 add_test(NAME statics COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/statics.sh ${CMAKE_CXX_COMPILER}
   -I${Boost_INCLUDE_DIRS})
-set_tests_properties(diagnostics diagnostics_clang old_boost statics
-  PROPERTIES LABELS long PROCESSORS 3)
+sr_schedule(diagnostics diagnostics_clang old_boost statics EVERY 2)
 add_test(NAME exports COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/exports.sh $<TARGET_FILE:ringnode>)
+sr_schedule(exports MAIN)

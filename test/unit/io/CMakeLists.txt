@@ -17,15 +17,23 @@ add_library(workers_with_lost_symbol MODULE workers/lost_symbol.cc)
 add_dependencies(io_tests ringnode counter workers_without_entry workers_of_another_abi
   workers_with_lost_symbol)
 # A node whose children do not return ends the program, with status 0. The report is written last.
-add_test(NAME io COMMAND sh -c
-  "rm -f io.xml && $<TARGET_FILE:io_tests> --gtest_output=xml:io.xml && test -s io.xml")
-# Its sockets and clocks are real.
-set_tests_properties(io PROPERTIES
-  TIMEOUT 300 RUN_SERIAL TRUE LABELS long FIXTURES_REQUIRED everything)
+function(sr_io_test name variables)
+  set(run "${variables} $<TARGET_FILE:io_tests> --gtest_brief=1 --gtest_output=xml:${name}.xml")
+  add_test(NAME ${name} COMMAND sh -c "rm -f ${name}.xml && ${run} && test -s ${name}.xml")
+  sr_schedule(${name} ${ARGN} BUILDS io_tests)
+  # Its sockets and clocks are real.
+  set_tests_properties(${name} PROPERTIES RUN_SERIAL TRUE)
+endfunction()
+sr_io_test(io "" ALWAYS)
+block()
+  set(part timed)
+  sr_io_test(timed_io TIMED=1)
+endblock()
 
 # A step of the wall clock stalled the disk writers, whose timed waits followed that clock.
 if(CMAKE_SYSTEM_NAME STREQUAL "Linux")
   add_test(NAME io_waits_are_monotonic COMMAND ${CMAKE_NM} --dynamic $<TARGET_FILE:ringnode>)
   set_tests_properties(io_waits_are_monotonic PROPERTIES
     PASS_REGULAR_EXPRESSION pthread_cond_clockwait)
+  sr_schedule(io_waits_are_monotonic MAIN)
 endif()

@@ -38,7 +38,7 @@ function(sr_module name)
   endforeach()
   sr_unity(sr_${name})
   # A build of one source at a time has no precompiled header, and so shows a missing include.
-  # sr_otp has -O2, for which g++ refuses that header. One of its own costs more than it saves.
+  # sr_otp has -O2, for which g++ refuses that header. One of its own costs as much as it saves.
   if(NOT SUPERVISORRING_UNITY OR CMAKE_DISABLE_PRECOMPILE_HEADERS OR name STREQUAL otp)
     return()
   elseif(name STREQUAL cluster)

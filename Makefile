@@ -128,8 +128,8 @@ release-binaries: package static
 
 ##@ Test
 
-# test/run describes the arguments of these three, such as ONLY=ring_SUITE and PART=sim. CTest builds
-# the C++ tests that it needs while it runs the others.
+# test/run describes the arguments of these three, such as ONLY=ring_SUITE and PART=sim. CTest
+# builds the C++ tests that it needs while it runs the others.
 run_tests = BUILD=$(BUILD) JOBS=$(JOBS) test/run
 
 test: prepare-tests #! run the main tests, or ONLY='NAME...'

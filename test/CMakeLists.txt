@@ -19,7 +19,8 @@ target_compile_definitions(sr_test_paths PRIVATE
   SR_WORKERS_OLD="$<TARGET_FILE:workers_of_another_abi>")
 
 # sr_group_by_folder(SOURCES GROUP...) makes one translation unit of the sources in the folders that
-# each group names, such as manager_handoff. They need the same headers, and their names do not clash.
+# each group names, such as manager_handoff. They need the same headers, and their names do not
+# clash.
 function(sr_group_by_folder all_sources)
   foreach(group ${ARGN})
     string(REPLACE "_" "|" folders ${group})

@@ -2,7 +2,7 @@
 //
 // Follows OTP 25's supervisor:check_childspecs/1 and the return values of its init/1. What is
 // refused is answered with OTP's own term, e.g. {invalid_restart_type, What}. Where several things
-// are wrong, the same one is named as by OTP. Golden cases: test/compat/golden/childspecs-otp25.txt.
+// are wrong, the same one is named as by OTP. See test/compat/golden/childspecs-otp25.txt.
 #pragma once
 
 #include <chrono>

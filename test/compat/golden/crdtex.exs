@@ -1,6 +1,7 @@
 # Makes crdtex-elixir1.14.txt: what Crdtex does with random changes on three replicas.
 #
-#     elixir -pa EBIN_OF_CRDTEX test/compat/golden/crdtex.exs > test/compat/golden/crdtex-elixir1.14.txt
+#     elixir -pa EBIN_OF_CRDTEX test/compat/golden/crdtex.exs \
+#       > test/compat/golden/crdtex-elixir1.14.txt
 #
 # One Erlang term a line: {update, Payload, Context | none, Actor, Operation, Result},
 # {merge, A, B, Result} or {value, Payload, Result}. Result is `crash` where Crdtex raises. In an

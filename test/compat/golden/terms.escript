@@ -1,7 +1,8 @@
 #!/usr/bin/env escript
 %%! +fnu +pc latin1
 %% -*- coding: utf-8 -*-
-%% Makes term-order-otp25.txt and term-text-otp25.txt in the folder given: `escript terms.escript test/compat/golden`.
+%% Makes term-order-otp25.txt and term-text-otp25.txt in the folder given:
+%% `escript terms.escript test/compat/golden`.
 -mode(compile).
 main([Dir]) ->
     Otp = erlang:system_info(otp_release),

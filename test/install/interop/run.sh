@@ -63,7 +63,8 @@ mix_releases() {
           mount --bind "$dir" "$release$dir"
         done
       done
-      ERL_FLAGS="-pa $suites/ct $suites/interop" rebar3 ct --suite test/install/interop/releases_SUITE'
+      ERL_FLAGS="-pa $suites/system/ct $suites/install/interop" \
+        rebar3 ct --suite test/install/interop/releases_SUITE'
 }
 
 # What ctest, Common Test, ExUnit and the projects that depend on this one say in a log.

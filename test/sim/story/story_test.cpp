@@ -23,7 +23,8 @@ std::string read(const std::filesystem::path& path) {
 class Story : public testing::TestWithParam<std::string> {};
 
 TEST_P(Story, HappensAgainAsItWasRecorded) {
-  const auto path = std::filesystem::path(test_paths::kTestDir) / "sim/story" / (GetParam() + ".txt");
+  const auto path =
+      std::filesystem::path(test_paths::kTestDir) / "sim/story" / (GetParam() + ".txt");
   const std::string recorded = read(path);
   ASSERT_FALSE(recorded.empty()) << path;
   const std::string told = tell(recorded);

@@ -227,7 +227,8 @@ members_find_each_other_after_a_partition(_Config) ->
     [in(Member, fun() -> ?RING:cast(?NAME, increment) end) || Member <- Members],
     [in(Member, fun() -> erlang:set_cookie(Other, erlang:get_cookie()) end)
      || {Member, Other} <- [{First, N2}, {Second, N1}]],
-    [eventually(Member, fun() -> {?RING:up(?NAME), ?RING:call(?NAME, get)} end, {Nodes, 2}) || Member <- Members].
+    [eventually(Member, fun() -> {?RING:up(?NAME), ?RING:call(?NAME, get)} end, {Nodes, 2})
+     || Member <- Members].
 
 %% ---- what members say to each other -------------------------------------------------------------
 

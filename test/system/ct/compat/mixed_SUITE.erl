@@ -1,5 +1,5 @@
-%% Legacy members and programs that share one supervisor, 'Elixir.MixedSup' of test/system/legacy: its
-%% children are GenServers on the former and native on the latter.
+%% Legacy members and programs that share one supervisor, 'Elixir.MixedSup' of test/system/legacy:
+%% its children are GenServers on the former and native on the latter.
 -module(mixed_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 

@@ -143,7 +143,8 @@ the_source_dies_during_migrate(Config) ->
     Caller = call_in_background(Target, Id),
     crash(Source),
     ?assertEqual(1, answer(Target, Caller)),
-    eventually(fun() -> where([Target]) end, lists:sort([{I, maps:get(node, Target)} || I <- ?IDS])).
+    eventually(fun() -> where([Target]) end,
+               lists:sort([{I, maps:get(node, Target)} || I <- ?IDS])).
 
 %% The children run on; the next program moves them.
 the_program_of_the_source_dies_during_migrate(Config) ->

@@ -155,7 +155,9 @@ beside_a_legacy_member_drain_is_refused_and_ends(_Config) ->
     ?assertEqual(0, running_on(Dev, A)),
     #{node := Old} = ring_cluster:start_legacy("again_old", [A]),
     eventually(Dev, fun() -> maps:get(drained, erpc:call(A, supervisorring, status, [])) end, []),
-    eventually(fun() -> string:find(ring_cluster:status(A), "not drained any more") =/= nomatch end),
+    eventually(fun() ->
+        string:find(ring_cluster:status(A), "not drained any more") =/= nomatch
+    end),
     {12, Text} = command(A, ["drain"]),
     ?assertNotEqual(nomatch, string:find(Text, atom_to_list(Old) ++ " runs the Elixir library")).
 

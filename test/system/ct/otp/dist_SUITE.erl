@@ -224,7 +224,9 @@ a_stalled_handshake_holds_nobody_up(_Config) ->
     Half = raw_peer:connect("cpp1"),
     ok = gen_tcp:send(Half, <<0, 40, $N, 0, 0>>),
     Late = ring_cluster:start_beam("later"),
-    Answer = in(Late, fun() -> promptness:within(?AT_ONCE_MS, fun() -> net_adm:ping(?NODE) end) end),
+    Answer = in(Late, fun() ->
+        promptness:within(?AT_ONCE_MS, fun() -> net_adm:ping(?NODE) end)
+    end),
     ?assertEqual(pong, Answer),
     %% Such peers are not kept for ever.
     ?assertEqual([{error, closed}, {error, closed}],

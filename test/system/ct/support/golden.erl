@@ -13,7 +13,8 @@ read_own(Kind) ->
 
 -spec read(File :: string()) -> map().
 read(File) ->
-    {ok, Json} = file:read_file(filename:join([filename:dirname(?FILE), "../../../compat/golden", File])),
+    Path = filename:join([filename:dirname(?FILE), "../../../compat/golden", File]),
+    {ok, Json} = file:read_file(Path),
     {Value, Rest} = value(space(Json)),
     <<>> = space(Rest),
     Value.

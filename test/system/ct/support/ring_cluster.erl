@@ -266,7 +266,8 @@ start_peer(Name, Where, Dirs, Args) ->
                           connection => standard_io, wait_boot => 120000,
                           args => Cookie ++ Paths ++ Args}),
     call({peer, Peer}),
-    Log = filename:join(dir(), lists:concat([Name, "_", erlang:unique_integer([positive]), ".log"])),
+    Log = filename:join(dir(),
+                        lists:concat([Name, "_", erlang:unique_integer([positive]), ".log"])),
     ok = peer:call(Peer, node_log, start, [Log], ?IN_TIMEOUT_MS),
     #{peer => Peer, node => Node}.
 

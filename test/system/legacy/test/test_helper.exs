@@ -5,7 +5,8 @@ source = ~c"#{Path.expand("../../ct/support/golden.erl", __DIR__)}"
 
 why = "These test our stand-in for nano_ring and supervisorring, not the libraries."
 IO.puts(why)
-if file = System.get_env("SKIP_REPORT"), do: File.write!(file, "test/system/legacy\t#{why}\n", [:append])
+if file = System.get_env("SKIP_REPORT"),
+  do: File.write!(file, "test/system/legacy\t#{why}\n", [:append])
 
 Application.stop(:legacy)
 ExUnit.start(seed: 1, timeout: 300_000, assert_receive_timeout: 120_000)

@@ -45,8 +45,7 @@ defmodule Chaos.Pulses do
   @doc "Makes a call that must not fail, however long it takes. It is late after five seconds."
   @spec demand_reply(String.t(), term(), term()) :: :ok
   def demand_reply(what, id, request) do
-    {us, result} = :timer.tc(fn -> call(:a, id, request, Await.deadline_ms()) end)
-    if us > 5_000_000, do: Await.late(what, ms: div(us, 1000))
+    result = Await.promptly(5000, what, fn -> call(:a, id, request, Await.deadline_ms()) end)
     Await.demand(what, result, &(&1 == :ok))
   end
 

@@ -34,6 +34,13 @@ defmodule Chaos.Await do
   @doc "Records that something has timed out, and so has an unknown outcome. The run goes on."
   def late(what, seen), do: Journal.record(:late, rule: :progress, what: what, seen: seen)
 
+  @doc "Returns the result of one request, which is late if it takes longer than promised."
+  def promptly(limit_ms, what, request) do
+    {us, result} = :timer.tc(request)
+    if us > 1000 * limit_ms, do: late(what, ms: div(us, 1000))
+    result
+  end
+
   @doc "Records a stall, and ends the faults."
   def give_up(what, seen, rule \\ :progress) do
     Journal.record(:stall, rule: rule, what: what, seen: seen)

@@ -31,12 +31,9 @@ defmodule Chaos.Rescue do
       :aborted
   end
 
-  @spec aborted?() :: boolean()
-  def aborted?, do: Process.get(__MODULE__) == :aborted
-
   @doc "Ends the script if its faults were aborted. It calls this after it has read the states."
   @spec stop_if_aborted() :: nil
-  def stop_if_aborted, do: if(aborted?(), do: exit({:shutdown, :stalled}))
+  def stop_if_aborted, do: if(Process.get(__MODULE__) == :aborted, do: exit({:shutdown, :stalled}))
 
   @doc "Records the linked processes that have crashed. The driver traps their exits."
   @spec record_exits() :: :ok

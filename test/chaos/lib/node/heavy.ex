@@ -3,7 +3,7 @@ defmodule Chaos.Heavy do
   use Supervisorring.Server
   alias Chaos.Await
 
-  @answers_within_us 15_000_000
+  @answers_within_ms 15_000
   @servers 100
   @callers 10
   @bytes 400_000
@@ -31,9 +31,8 @@ defmodule Chaos.Heavy do
 
   defp count(ids) do
     for id <- ids do
-      {us, count} = :timer.tc(Supervisorring, :call, [Heavy, id, :count, Await.deadline_ms()])
-      if us > @answers_within_us, do: Await.late("a large state is saved", ms: div(us, 1000))
-      count
+      call = fn -> Supervisorring.call(Heavy, id, :count, Await.deadline_ms()) end
+      Await.promptly(@answers_within_ms, "a large state is saved", call)
     end
   end
 end

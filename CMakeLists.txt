@@ -6,11 +6,12 @@ file(STRINGS erl/supervisorring.app.src vsn REGEX "{vsn,")
 string(REGEX MATCH "[0-9.]+" vsn "${vsn}")
 project(supervisorring VERSION ${vsn} LANGUAGES CXX C)
 
-# Debian 12 has only an older compiler for the cross build of the static binary.
+# The newest cross compiler for ARM64 that conda-forge has is GCC 15.
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16
    AND NOT CMAKE_CROSSCOMPILING)
   message(FATAL_ERROR "supervisorring needs GCC 16 or later, and ${CMAKE_CXX_COMPILER} is "
-    "${CMAKE_CXX_COMPILER_VERSION}. Set CXX to a newer compiler, and delete ${CMAKE_BINARY_DIR}.")
+    "${CMAKE_CXX_COMPILER_VERSION}. Run scripts/setup to learn how to get one, and then delete "
+    "${CMAKE_BINARY_DIR}.")
 endif()
 
 # The application's package has no tests.
@@ -65,6 +66,10 @@ find_package(nlohmann_json REQUIRED)
 find_package(CLI11 REQUIRED)
 find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
 include(cnode/program/package/FindErlInterface.cmake)
+if(NOT TARGET ErlInterface::ei)
+  message(FATAL_ERROR "erl_interface not found: put an Erlang that has ei.h and libei on the PATH "
+    "(Debian package erlang-dev), or set ERL_EI_INCLUDE_DIR and ERL_EI_LIBDIR")
+endif()
 
 # The libraries may be anywhere. Their targets are not linked, since most are used as headers alone,
 # and the static binary needs the static form of the others.

@@ -31,6 +31,8 @@ priv: $(BUILD)/build.ninja ## build the C++ program
 	@[ -x $(BUILD)/cnode/program/cli/ringnode ] || \
 	  echo "building the C++ program, once: 4 to 8 minutes on 2 processors"
 	@cmake --build $(BUILD) -j $(JOBS) --target ringnode counter visits
+	@[ ! -d $(BUILD)/cnode/program/cli/lib ] || \
+	  cmake -E copy_directory_if_different $(BUILD)/cnode/program/cli/lib priv/lib
 	@cmake -E copy_if_different $(BUILD)/cnode/program/cli/ringnode priv/ringnode
 	@cmake -E copy_if_different $(BUILD)/cnode/examples/libcounter.so \
 	  $(BUILD)/cnode/examples/libvisits.so priv
@@ -77,7 +79,8 @@ docs-tools:
 	@scripts/setup doxygen doxygen-awesome-css
 
 clean: #! delete what was built
-	@rm -rf _build priv/ringnode priv/lib*.so test/system/elixir/_build test/system/legacy/_build
+	@rm -rf _build priv/ringnode priv/lib priv/lib*.so test/system/elixir/_build \
+	  test/system/legacy/_build
 
 ##@ Package
 
@@ -90,9 +93,10 @@ static: priv ## build the static binary, and ringnode-glibc
 	@$(call build_static,$(BUILD))
 
 static-arm64: setup ## cross-compile the static binary for ARM64
-	@scripts/setup g++-aarch64-linux-gnu
+	@scripts/conda-install $(CURDIR)/_build/arm64-gcc bin/aarch64-conda-linux-gnu-g++ \
+	  'gxx_impl_linux-aarch64>=15'
 	@scripts/arm64-libraries _build/arm64
-	@cmake --preset arm64 --no-warn-unused-cli >/dev/null
+	@cmake --preset arm64 -Wno-unused-cli >/dev/null
 	@$(call build_static,_build/arm64)
 
 # For this release of Debian, in _build/packages: the program as a service, the library, the pages.

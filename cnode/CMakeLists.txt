@@ -13,8 +13,7 @@ target_include_directories(sr_headers INTERFACE
   $<BUILD_INTERFACE:${CMAKE_CURRENT_BINARY_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 target_include_directories(sr_headers SYSTEM INTERFACE $<BUILD_INTERFACE:${Boost_INCLUDE_DIRS}>)
-# The public headers also serve programs that are written in C++20.
-target_compile_features(sr_headers INTERFACE cxx_std_20)
+target_compile_features(sr_headers INTERFACE cxx_std_23)
 
 # sr_module(NAME USES LIBRARY... [SOURCES GLOB...] [APART REGEX...])
 # Parsing the headers takes most of the time, so a unity build compiles a module as one unit. The
@@ -89,7 +88,7 @@ endif()
 
 # What a user's program links: supervisorring::cnode (supervisorring/cnode.h), here and after `find_package(supervisorring)`.
 add_library(cnode INTERFACE)
-target_link_libraries(cnode INTERFACE sr_program)
+target_link_libraries(cnode INTERFACE sr_program $<BUILD_INTERFACE:ErlInterface::ei>)
 # Workers in a shared object find these modules in the program: in ringnode, and in a user's.
 set(SR_EXPORTED_MODULES sr_otp sr_cluster sr_worker)
 list(TRANSFORM SR_EXPORTED_MODULES REPLACE ".+" "$<TARGET_FILE:$<TARGET_NAME:\\0>>"
@@ -106,7 +105,9 @@ endforeach()
 add_library(supervisorring::cnode ALIAS cnode)
 # What a shared object with workers links: headers alone, since the program has the library.
 add_library(worker INTERFACE)
-target_link_libraries(worker INTERFACE sr_headers)
+target_link_libraries(worker INTERFACE sr_headers $<BUILD_INTERFACE:ErlInterface::ei>)
+# g++ would share the static variables of inline code between libraries, by their names.
+target_compile_options(worker INTERFACE $<$<COMPILE_LANGUAGE:CXX>:-fvisibility=hidden>)
 if(APPLE)
   target_link_options(worker INTERFACE LINKER:-undefined,dynamic_lookup)
 else()
@@ -123,7 +124,7 @@ configure_package_config_file(program/package/supervisorringConfig.cmake.in ${CM
   INSTALL_DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/supervisorring)
 write_basic_package_version_file(${CMAKE_CURRENT_BINARY_DIR}/supervisorringConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/supervisorringConfig.cmake ${CMAKE_CURRENT_BINARY_DIR}/supervisorringConfigVersion.cmake
-  DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/supervisorring)
+  program/package/FindErlInterface.cmake DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/supervisorring)
 
 add_subdirectory(program/cli)
 add_subdirectory(examples)

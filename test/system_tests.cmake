@@ -173,8 +173,8 @@ sr_timed_chaos(deploys deploys STORE=embedded SEED=1 REPLACEMENTS=14 STATES=2000
 
 set(part compat)
 # The members of the first have no settings. `make test-upgrade` also runs both with PostgreSQL.
-sr_chaos(upgrade upgrade EVERY 3 NEEDS last_release WITH STORE=embedded POLICY=keep_all SEED=1)
-sr_chaos(upgrade_quorum upgrade NEEDS last_release WITH STORE=embedded POLICY=quorum SEED=2)
+sr_chaos(upgrade upgrade EVERY 3 NEEDS last_release WITH STORE=embedded POLICY=quorum SEED=2)
+sr_chaos(upgrade_keep_all upgrade NEEDS last_release WITH STORE=embedded POLICY=keep_all SEED=1)
 sr_system_test(released_programs EVERY 3 LOCK checkout
   COMMAND test/compat/releases/tests.sh --programs)
 sr_system_test(released_suites WAITS BUILDS client_tests

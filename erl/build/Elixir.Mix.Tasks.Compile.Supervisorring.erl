@@ -8,9 +8,12 @@
 %%   supervisorring: [cxxflags: ["-Wall"], ldflags: ["-lz"]]
 %% ]
 %% '''
-%% It builds the `.cpp', `.cc', `.cxx' and `.c' files below `c_src/' into `priv/workers/APP.so',
-%% with `-O2 -g'. Exactly one of them has `SUPERVISORRING_WORKERS'. Each application of an umbrella,
-%% and each dependency, can have its own library.
+%% It builds the `.cpp', `.cc', `.cxx' and `.c' files below `c_src/' into `priv/workers/APP.so'.
+%% Exactly one of them has `SUPERVISORRING_WORKERS'. Each application of an umbrella, and each
+%% dependency, can have its own library.
+%%
+%% The flags are `-O2 -g'. In `dev' and `test', C++ gets `-O0 -g' and a precompiled header instead,
+%% and the two share their object files. Add `-O2' to `cxxflags' before you measure there.
 %%
 %% The option `sources' names the C and C++ files instead, for example to leave out a NIF. It is a
 %% list of files, folders and wildcards, such as `["c_src/*.cpp", "c_src/miniz"]'.

@@ -41,26 +41,33 @@ test([], _Flags) ->
         false -> supervisorring_toolchain:fail("there is no file test/**/*_test.cpp")
     end;
 test(Tests, Flags) ->
-    #{package := Package} = Project = supervisorring_mix:project([]),
+    #{package := Package, options := Options} = Project = supervisorring_mix:project([]),
+    Tools = supervisorring_toolchain:new(Project),
     Entry = <<Package/binary, "/scripts/test-entry.c">>,
-    supervisorring_objects:build(Project, fun(Sources, Tools) ->
-        Compiled = supervisorring_objects:compile(Tests ++ [Entry], Tools, Project),
-        supervisorring_build:then(Compiled, fun() ->
+    Sources = [Entry | supervisorring_sources:select(Options)],
+
+    supervisorring_build:then(supervisorring_objects:compile(Tests, Tools, Project), fun() ->
+        Linked = [{Test, not_included(Sources, Test, Tools)} || Test <- Tests],
+        Needed = lists:usort(lists:append([Others || {_Test, Others} <- Linked])),
+        supervisorring_build:then(supervisorring_objects:compile(Needed, Tools, Project), fun() ->
             supervisorring_load_check:provide_program(Package),
-            Libraries = [link(Test, [Entry | Sources], Tools, Project) || Test <- Tests],
-            run_all(Libraries, Flags, Tools)
+            run_all([link(Test, Others, Tools) || {Test, Others} <- Linked], Flags, Tools)
         end)
     end).
 
 %% A test may include a source for the class in it. That is also why each test has its own library.
--spec link(Test :: binary(), Sources :: [binary()], supervisorring_toolchain:t(),
-           supervisorring_compiler:project()) -> Library :: binary().
-link(Test, Sources, Tools, Project) ->
-    Included = supervisorring_objects:prerequisites(Test, Project),
-    Stamps = supervisorring_workers:stamps(Included),
-    Others = [Each || Each <- Sources, supervisorring_workers:stamps([Each]) -- Stamps =/= []],
-    Objects = [supervisorring_objects:file(Source, Project) || Source <- [Test | Others]],
-    Mocks = ["-lgmock" || File <- Included, filename:basename(File) =:= <<"gmock.h">>],
+-spec not_included(Sources :: [binary()], Test :: binary(), supervisorring_toolchain:t()) ->
+          [binary()].
+not_included(Sources, Test, Tools) ->
+    Stamps = supervisorring_workers:stamps(supervisorring_objects:prerequisites(Test, Tools)),
+    [Each || Each <- Sources, supervisorring_workers:stamps([Each]) -- Stamps =/= []].
+
+-spec link(Test :: binary(), Others :: [binary()], supervisorring_toolchain:t()) ->
+          Library :: binary().
+link(Test, Others, Tools) ->
+    Objects = [supervisorring_objects:file(Source, Tools) || Source <- [Test | Others]],
+    Mocks = ["-lgmock" || File <- supervisorring_objects:prerequisites(Test, Tools),
+                          filename:basename(File) =:= <<"gmock.h">>],
 
     Library = <<(filename:rootname(hd(Objects)))/binary, ".so">>,
     Command = supervisorring_toolchain:link_command(Tools, Objects)

@@ -68,6 +68,7 @@ step(#{record := Record, recipe := Recipe} = Step, #{repeats_warnings := Repeats
 make(#{target := Target, record := Record, recipe := Recipe, likely_inputs := Likely, run := Run},
      Known) ->
     supervisorring_toolchain:checked(filelib:ensure_dir(Target), Target),
+    supervisorring_toolchain:checked(filelib:ensure_dir(Record), Record),
 
     %% A file that is saved during the run must count as changed afterwards.
     Before = maps:merge(Known, digests(Likely())),

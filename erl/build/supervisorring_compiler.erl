@@ -10,15 +10,19 @@
 -import(supervisorring_toolchain, [checked/2]).
 
 %% `package' is the folder with supervisorring's sources, and `objects' one for this module's files.
+%% `cache' is the folder for object files, which development shares with its tests.
 %% `options' is the entry `supervisorring' of the project's mix.exs or rebar.config. `is_fetched'
 %% holds for a dependency that Mix may not compile again. `tell' prints a line of progress.
 -type project() :: #{app := atom(), package := binary(), priv := binary(), objects := binary(),
+                     cache := binary(), purpose := purpose(),
                      options := term(), force := boolean(), is_fetched := boolean(),
                      repeats_warnings := boolean(), tell := fun((iodata()) -> term())}.
--export_type([project/0]).
+%% It decides between a quick build and fast code.
+-type purpose() :: development | production.
+-export_type([project/0, purpose/0]).
 
 -spec compile(project()) -> supervisorring_build:result().
-compile(#{options := Options} = Project) ->
+compile(#{options := Options, force := Force} = Project) ->
     supervisorring_build:attempt(fun() ->
         %% Only C++ can define workers, so C files alone belong to something else, such as a NIF.
         case lists:all(fun supervisorring_sources:is_c/1, supervisorring_sources:select(Options)) of
@@ -26,20 +30,32 @@ compile(#{options := Options} = Project) ->
                 clean(Project),
                 without_sources(lists:keymember(sources, 1, lists:flatten([Options])));
             false ->
-                Link = fun(Sources, Tools) -> link(Sources, Tools, Project) end,
-                supervisorring_objects:build(Project, Link)
+                _ = Force andalso delete_objects(Project),
+                build(supervisorring_sources:select(Options), Project)
         end
     end).
 
+-spec build(Sources :: [binary()], project()) -> supervisorring_build:result().
+build(Sources, Project) ->
+    Tools = supervisorring_toolchain:new(Project),
+    supervisorring_compile_commands:write(
+        [{Source, supervisorring_objects:command(Source, Tools)} || Source <- Sources]),
+    supervisorring_build:then(supervisorring_objects:compile(Sources, Tools, Project),
+                              fun() -> link(Sources, Tools, Project) end).
+
+-spec delete_objects(project()) -> ok.
+delete_objects(#{objects := Objects, cache := Cache}) ->
+    lists:foreach(fun file:del_dir_r/1, [Objects, Cache]).
+
 -spec clean(project()) -> ok.
-clean(#{app := App, priv := Priv, objects := Objects}) ->
+clean(#{app := App, priv := Priv} = Project) ->
     Library = supervisorring_workers:library(Priv, App),
     _ = case file:delete(supervisorring_workers:mark(Library)) of
             ok -> _ = file:delete(Library), file:del_dir(filename:dirname(Library));
             {error, _NotOurs} -> ok
         end,
 
-    _ = file:del_dir_r(Objects),
+    delete_objects(Project),
     supervisorring_compile_commands:delete().
 
 %% Puts back the library of a fetched dependency, if it has kept one. Its priv/ is in deps/, where
@@ -67,7 +83,7 @@ without_sources(false) ->
           supervisorring_build:result().
 link(Sources, Tools, Project) ->
     #{app := App, priv := Priv, package := Package, objects := Folder} = Project,
-    Objects = [supervisorring_objects:file(Source, Project) || Source <- Sources],
+    Objects = [supervisorring_objects:file(Source, Tools) || Source <- Sources],
     Library = supervisorring_workers:library(Priv, App),
     Mark = supervisorring_workers:mark(Library),
     Command = supervisorring_toolchain:link_command(Tools, Objects),

@@ -8,15 +8,35 @@
 -spec project(Arguments :: [binary()]) -> supervisorring_compiler:project().
 project(Arguments) ->
     Config = mix_project(config),
-    #{app => proplists:get_value(app, Config),
+    App = proplists:get_value(app, Config),
+    Objects = filename:join(mix_project(manifest_path), "supervisorring"),
+    %% Mix compiles a dependency in `prod'.
+    Purpose = case lists:member(call('Elixir.Mix', env, []), [dev, test]) of
+                  true -> development;
+                  false -> production
+              end,
+    #{app => App,
       options => proplists:get_value(supervisorring, Config, []),
       package => package(),
       priv => filename:join(mix_project(app_path), "priv"),
-      objects => filename:join(mix_project(manifest_path), "supervisorring"),
+      objects => Objects,
+      cache => cache(Purpose, App, Objects),
+      purpose => Purpose,
       force => lists:member(<<"--force">>, Arguments),
       is_fetched => is_fetched(),
       repeats_warnings => repeats_warnings(Arguments),
       tell => fun tell/1}.
+
+%% `mix test' takes the object files of `dev', so that an edit is compiled once.
+-spec cache(supervisorring_compiler:purpose(), App :: atom(), Objects :: binary()) -> binary().
+cache(Purpose, App, Objects) ->
+    Build = mix_project(build_path),
+    case {Purpose, filename:basename(Build)} of
+        {development, <<"test">>} ->
+            filename:join([filename:dirname(Build), "dev/lib", App, ".mix/supervisorring"]);
+        _ ->
+            Objects
+    end.
 
 %% Mix links the project's priv/ into the build only if the build has no such folder yet. Otherwise
 %% it copies the files, and never deletes one. Those of a fetched dependency do not change.

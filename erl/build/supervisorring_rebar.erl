@@ -23,9 +23,15 @@ run([AppFile], [Package | Arguments]) ->
                   false -> filename:join([build_folder(), "workers", App]);
                   _ -> filename:join(MixFolder, ".mix/supervisorring")
               end,
+    {Purpose, Cache} =
+        case MixFolder =:= false andalso is_own() andalso profiles() -- [default, test] =:= [] of
+            true -> {development, [filename:dirname(build_folder()), "/default/workers/", App]};
+            false -> {production, Objects}
+        end,
     Project = #{app => list_to_atom(App), options => options(), priv => <<"priv">>,
                 package => supervisorring_command:bytes(Package),
                 objects => supervisorring_command:bytes(Objects),
+                cache => supervisorring_command:bytes(Cache), purpose => Purpose,
                 force => lists:member("--force", Arguments),
                 is_fetched => MixFolder =/= false, repeats_warnings => false,
                 tell => fun(Line) -> supervisorring_command:say(standard_io, Line) end},
@@ -42,17 +48,26 @@ run(_AppFiles, _Arguments) ->
 %% umbrella's configuration applies to its applications, and a dependency has the profile `prod'.
 -spec options() -> [term()].
 options() ->
-    Root = absolute(os:getenv("REBAR_ROOT_DIR", ".")),
+    Root = root(),
     Top = filename:absname(os:getenv("REBAR_CONFIG", "rebar.config"), Root),
     Own = absolute("rebar.config"),
-    Foreign = [filename:dirname(build_folder()), os:getenv("REBAR_CHECKOUTS_DIR", "_checkouts")],
-    Profiles = [list_to_atom(Each)
-                || Each <- string:lexemes(filename:basename(build_folder()), "+")],
-
-    case is_inside(Root) andalso not lists:any(fun is_inside/1, Foreign) of
+    case is_own() of
         false -> options([Own], [prod], Root);
-        true -> options([Top | [Own || filename:dirname(Own) =/= Root]], Profiles, Root)
+        true -> options([Top | [Own || filename:dirname(Own) =/= Root]], profiles(), Root)
     end.
+
+%% Tells whether the application belongs to the project, and is no dependency of it.
+-spec is_own() -> boolean().
+is_own() ->
+    Foreign = [filename:dirname(build_folder()), os:getenv("REBAR_CHECKOUTS_DIR", "_checkouts")],
+    is_inside(root()) andalso not lists:any(fun is_inside/1, Foreign).
+
+-spec root() -> file:filename().
+root() -> absolute(os:getenv("REBAR_ROOT_DIR", ".")).
+
+-spec profiles() -> [atom()].
+profiles() ->
+    [list_to_atom(Each) || Each <- string:lexemes(filename:basename(build_folder()), "+")].
 
 -spec options([file:filename()], Profiles :: [atom()], Root :: file:filename()) -> [term()].
 options(Files, Profiles, Root) ->

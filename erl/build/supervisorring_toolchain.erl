@@ -2,24 +2,27 @@
 %% environment and of the project can override them.
 -module(supervisorring_toolchain).
 
--export([new/2, compile_command/1, c_command/1, link_command/2]).
+-export([new/1, folder/1, compile_command/1, c_command/1, link_command/2]).
+-export([output_flags/1, prerequisites/1]).
 -export([linked_files/1, stamp/1, has_sanitizer/1, sanitizer_runtime/1, fail/1, checked/2]).
 
 -record(tools, {compiler :: [binary(), ...],
                 package :: binary(),
+                cache :: binary(),
+                purpose :: supervisorring_compiler:purpose(),
                 cxxflags :: [binary()],
                 cflags :: [binary()],
                 ldflags :: [binary()]}).
 -opaque t() :: #tools{}.
 -export_type([t/0]).
 
--define(FLAGS, ["-O2", "-g", "-fPIC", "-fvisibility=hidden", "-pthread", "-iquote", "c_src"]).
+-define(FLAGS, ["-g", "-fPIC", "-fvisibility=hidden", "-pthread", "-iquote", "c_src"]).
 %% A sanitizer, and the name of its runtime in g++ and in clang. The first two include the last.
 -define(RUNTIMES, [{<<"address">>, "asan", "asan"}, {<<"thread">>, "tsan", "tsan"},
                    {<<"undefined">>, "ubsan", "ubsan_standalone"}]).
 
--spec new(Package :: binary(), Options :: term()) -> t().
-new(Package, Options) ->
+-spec new(supervisorring_compiler:project()) -> t().
+new(#{package := Package, options := Options, cache := Cache, purpose := Purpose}) ->
     Own = try lists:flatmap(fun option/1, Options)
           catch error:_ ->
               fail(["the project's entry supervisorring takes cxxflags, cflags, ldflags and ",
@@ -27,39 +30,71 @@ new(Package, Options) ->
                     io_lib:format("~0p", [Options])])
           end,
     CxxFlags = variable("CXXFLAGS") ++ proplists:append_values(cxxflags, Own),
-    #tools{compiler = compiler("CXX"), package = Package,
+    #tools{compiler = compiler("CXX"), package = Package, cache = Cache, purpose = Purpose,
            cxxflags = variable("CPPFLAGS") ++ CxxFlags,
            cflags = variable("CPPFLAGS") ++ shared_with_c(CxxFlags) ++ variable("CFLAGS")
                ++ proplists:append_values(cflags, Own),
            ldflags = variable("LDFLAGS") ++ proplists:append_values(ldflags, Own)}.
 
+%% Returns the folder of the object files. Environments that share a cache may have other flags.
+-spec folder(t()) -> binary().
+folder(#tools{cache = Cache} = Tools) ->
+    Hash = erlang:phash2({compile_command(Tools), c_command(Tools)}),
+    filename:join(Cache, integer_to_list(Hash, 36)).
+
 %% An installed Boost goes before the package's few headers, since a worker may use more of it. A
 %% checkout has version.h in its build folder.
 -spec compile_command(t()) -> supervisorring_command:t().
-compile_command(#tools{compiler = Compiler, package = Package, cxxflags = Flags}) ->
+compile_command(#tools{compiler = Compiler, package = Package, cxxflags = Flags} = Tools) ->
     Last = [<<Package/binary, "/prebuilt/include">>,
             <<Package/binary, "/_build/release/cnode/include">>
             | ["/opt/homebrew/include" || is_macos()]],
-    Compiler ++ ["-std=c++23" | ?FLAGS] ++ ["-I", <<Package/binary, "/cnode/include">>]
-        ++ lists:append([["-idirafter", Folder] || Folder <- Last]) ++ Flags.
+    Level = case Tools#tools.purpose of development -> "-O0"; production -> "-O2" end,
+    Compiler ++ ["-std=c++23", Level | ?FLAGS] ++ ["-I", <<Package/binary, "/cnode/include">>]
+        ++ searched_last(Last) ++ Flags.
 
-%% Without CC, the C++ compiler also takes the C files, so that a cross build has one target.
+%% Without CC, the C++ compiler also takes the C files, so that a cross build has one target. They
+%% are mostly libraries that nobody edits, so development optimizes them too.
 -spec c_command(t()) -> supervisorring_command:t().
 c_command(#tools{compiler = Compiler, cflags = Flags}) ->
+    Own = ["-O2" | ?FLAGS] ++ searched_last([]) ++ Flags,
     case variable("CC") of
-        [] -> Compiler ++ ["-x", "c" | ?FLAGS] ++ Flags;
-        _ -> compiler("CC") ++ ?FLAGS ++ Flags
+        [] -> Compiler ++ ["-x", "c" | Own];
+        _ -> compiler("CC") ++ Own
     end.
 
+-spec searched_last(Folders :: [file:filename_all()]) -> [file:filename_all()].
+searched_last(Folders) ->
+    lists:append([["-idirafter", Folder] || Folder <- Folders ++ erl_interface("include")]).
+
+%% Debian has these files in a package of their own. Mix may take the application off the code path.
+-spec erl_interface(File :: string()) -> [file:filename()].
+erl_interface(File) ->
+    Found = filelib:wildcard("erl_interface-*/" ++ File, code:lib_dir()),
+    [filename:join(code:lib_dir(), lists:max(Found)) || Found =/= []].
+
+%% The compiler then also writes what prerequisites/1 reads.
+-spec output_flags(Output :: binary()) -> [file:filename_all()].
+output_flags(Output) -> ["-MD", "-MT", "object", "-MF", <<Output/binary, ".d">>, "-o", Output].
+
+%% Returns the files from which the compiler has made this one. They are in a rule for make, in
+%% which a backslash protects a blank or a # in a name.
+-spec prerequisites(Output :: binary()) -> [binary()].
+prerequisites(Output) ->
+    {ok, Text} = file:read_file(<<Output/binary, ".d">>),
+    [_Target | Names] = re:split(Text, "(?:\\\\\n|(?<!\\\\)[ \n])+", [trim]),
+    [re:replace(Name, "\\\\(?=[ #])|\\$(?=\\$)", "", [global, {return, binary}]) || Name <- Names].
+
 %% Flags such as -fopenmp and -flto are also needed here. The symbols of ringnode stay undefined,
-%% and those of static libraries private.
+%% and those of static libraries private. The linker takes nothing from libei.a unless it is used.
 -spec link_command(t(), Objects :: [binary()]) -> supervisorring_command:t().
 link_command(#tools{compiler = Compiler, cxxflags = CxxFlags, ldflags = LdFlags}, Objects) ->
     Symbols = case is_macos() of
                   true -> "-Wl,-undefined,dynamic_lookup";
                   false -> "-Wl,--exclude-libs,ALL"
               end,
-    Compiler ++ ["-shared", "-pthread", Symbols] ++ CxxFlags ++ Objects ++ LdFlags.
+    Compiler ++ ["-shared", "-pthread", Symbols] ++ CxxFlags ++ Objects ++ LdFlags
+        ++ erl_interface("lib/libei.a").
 
 %% Returns the project's own files that the link may read.
 -spec linked_files(t()) -> [binary()].

@@ -36,8 +36,7 @@ check({Member, Request}) ->
         _HasLeft ->
             ok
     catch
-        %% A member of release 0.9 lacks the function. The request itself shows any other trouble.
-        error:{exception, undef, _} -> supervisorring_liveness:replied({cluster, Member});
+        %% The request itself shows any trouble.
         _:_ -> ok
     end.
 

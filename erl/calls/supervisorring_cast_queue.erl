@@ -185,7 +185,7 @@ deliver_all(Name, Gathered) ->
     _ = [deliver(Name, Deliver, Request, Held) || {Request, Deliver, Held} <- Singly],
     length(Gathered).
 
-%% Returns false if the gate has taken none, as that of release 0.9 never does.
+%% Returns false if the child's node has taken none. A legacy node has no gate.
 -spec send_together(supervisorring:child_name(), [{supervisorring_meta:meta(), term()}]) ->
           boolean().
 send_together(_Name, []) ->

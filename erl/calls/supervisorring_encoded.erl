@@ -35,7 +35,6 @@ request(_Key, _Pid, _Request) ->
 name(Name) when is_atom(Name) -> Name;
 name(Request) -> element(1, Request).
 
-%% Release 0.9 refuses the form of an atom, and then gets the plain request.
 arguments(Name) when is_atom(Name) -> <<>>;
 arguments(Request) -> term_to_binary(erlang:delete_element(1, Request), [{minor_version, 2}]).
 

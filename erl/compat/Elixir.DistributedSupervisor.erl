@@ -141,7 +141,7 @@ running(_Sup, {ok, Encoded}) ->
     binary_to_term(Encoded);
 running(_Sup, {error, {erpc, Why}}) when Why =:= timeout; Why =:= noconnection ->
     [];
-%% A legacy node and a member of 0.9 have to be asked for each child.
+%% A legacy node has to be asked for each child.
 running(Sup, _Undefined) ->
     Listed = try gen_server:call(Sup, which_children, ?CHILDREN_TIMEOUT_MS) catch exit:_ -> [] end,
     Asked = [{Id, Pid, gen_server:send_request(Sup, {get_childspec, Id})}

@@ -1,8 +1,7 @@
 %% The rows `defaults' and `lease' of bench.erl: what the default settings and the read lease cost,
 %% on three BEAM members.
 %%
-%% If EARLIER names a built checkout, that release takes part. Its saves have the settings that
-%% release 0.9 needs to lose nothing, and its starts have its defaults.
+%% If EARLIER names a built checkout, that release takes part, also with its defaults.
 -module(bench_defaults).
 
 -export([rows/0]).
@@ -52,9 +51,8 @@ active_on({_, Node}, Caller) ->
 saves(Dir) ->
     [{_, Own} | Earlier] = bench_quorum:releases(),
     Unset = [{partitions, undefined}, {cluster_size, undefined}, {sync, undefined}],
-    Rings = [{"no settings", bench_quorum:ring(Dir, Own, Unset, 3)}
-             | [{Name, bench_quorum:ring(Dir, Release, [{sync, undefined}], 3)}
-                || {Name, Release} <- Earlier]],
+    Rings = [{Name, bench_quorum:ring(Dir, Release, Unset, 3)}
+             || {Name, Release} <- [{"no settings", Own} | Earlier]],
     Ids = bench_quorum:ids(scaled(1000), 100),
     _ = [bench_quorum:on(First, each, [Ids, update]) || {_, [First | _]} <- Rings],
 

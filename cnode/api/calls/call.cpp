@@ -228,8 +228,9 @@ Term may_repeat(const Supervisors& supervisors, const AmbiguousExits& ambiguous_
 
 void at_host(ProcessContext& context, const Node& node, CallParts parts,
              const std::vector<Term>& arguments, const RpcDone& done) {
-  static constexpr std::string_view kFunctions[] = {"find", "start_child", "terminate_child",
-                                                    "restart_child", "delete_child"};
+  static constexpr std::string_view kFunctions[] = {
+      "find",          "start_child",  "terminate_child",
+      "restart_child", "delete_child", "carry_out_removal"};
   const Term &supervisor = arguments[0], &function = arguments[1], &what = arguments[2];
   if (!function.is_atom() || std::ranges::count(kFunctions, function.atom_name()) == 0)
     return done(bad_argument());
@@ -254,7 +255,7 @@ void begin_cast(ProcessContext& context, CallParts parts, const std::vector<Term
   spawn_request(context, make_remote_cast(std::move(cast)), done);
 }
 
-// Returns false if the child's gate has taken none, as that of release 0.9 never does.
+// Returns false if the child's node has taken none. A legacy node lacks the function.
 void cast_all(ProcessContext& context, RemoteSupervisors& remote,
               const std::vector<Term>& arguments, const RpcDone& done) {
   const auto place = remote.place(arguments[0]);

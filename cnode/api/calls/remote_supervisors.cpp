@@ -46,7 +46,7 @@ std::optional<bool> ClusterAffinity::admits(ProcessContext& context, const Term&
     const auto answered = [this, member](const CallResult& answer) {
       const Term& value = answer.value;
       if (value.is_tagged("ok", 2)) token_ = value[1];
-      // A member of release 0.9 lacks the function, and one that hangs is passed over.
+      // A member that hangs is passed over.
       verdicts_[member].is_same = !value.is_atom("other_cluster") && !value.is_tagged("erpc", 2);
     };
     ask_in_background(context, member, "stay_in_cluster", token_, kHostPatience, answered);

@@ -79,11 +79,11 @@ bool owner_keeps(const ChangeParts& parts, const Term& sup, const ChildSpec& chi
   return parts.peers.is_ours(*node, parts.views.view());
 }
 
-// A legacy member, or one of release 0.9, answers `already_started` to any repeat. The child of the
-// first attempt would then stay out of its list, so this member judges in place of that owner.
+// A legacy member answers `already_started` to any repeat. The child of the first attempt would
+// then stay out of its list, so this member judges in place of that owner.
 bool judges_for_owner(const ChangeParts& parts, const Term& spec, const Term* owner) {
   const PeerInfo* const peer = owner && is_repeat(spec) ? parts.peers.find(*owner) : nullptr;
-  return peer != nullptr && (!peer->hello || peer->release < kThisRelease);
+  return peer != nullptr && !peer->hello;
 }
 
 // `spec` has the number of the attempt. A handler gets the spec as the user has `given` it.

@@ -13,6 +13,7 @@
 #include "api/data/unowned_data.h"
 #include "api/data/unserved_data.h"
 #include "api/rpc/api.h"
+#include "api/rpc/public_forms.h"
 #include "cluster/member/nano_ring.h"
 #include "cluster/member/peer_messages.h"
 #include "placement/watches/disk_watch.h"
@@ -295,6 +296,7 @@ void Composition::Impl::define_functions() {
   backup_steps->on_restored([this](ProcessContext& context) { unserved.restored(context); });
   define_backup(node, *backup_steps);
   define_cluster_requests(node, all.views, all.policy, nano_ring, all.merge.states());
+  define_public_forms(node);
   define_clear(node, all.settings, all.ring, all.views, all.connected, all.stores);
   node.define_function(
       "supervisorring", "has_class", 1,

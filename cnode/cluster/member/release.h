@@ -14,7 +14,7 @@ struct ReleaseNumber {
   auto operator<=>(const ReleaseNumber&) const = default;
 };
 
-inline constexpr ReleaseNumber kThisRelease{0, 10}, kOldestPeer{0, 9};
+inline constexpr ReleaseNumber kThisRelease{0, 11}, kOldestPeer{0, 10};
 
 inline Term to_term(ReleaseNumber release) {
   return tuple(integer(release.major), integer(release.minor));
@@ -24,12 +24,11 @@ inline std::string to_text(ReleaseNumber release) {
   return std::to_string(release.major) + "." + std::to_string(release.minor);
 }
 
-// Takes the entries of a hello. All releases before 0.9 count as 0.0.
+// Takes the entries of a hello. The releases before 0.10 name none, and count as 0.0.
 inline ReleaseNumber release_in(const Term& entries) {
   if (const Term* const named = entries.find("release"); named != nullptr && named->is_tuple(2))
     return {(*named)[0].as_int64().value_or(0), (*named)[1].as_int64().value_or(0)};
-  // Release 0.9 names none, and is the first to have this key.
-  return entries.find("pieces") != nullptr ? ReleaseNumber{0, 9} : ReleaseNumber{};
+  return {};
 }
 
 }  // namespace supervisorring

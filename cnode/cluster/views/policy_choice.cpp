@@ -82,9 +82,7 @@ bool gives_up_quorum(const PolicyFacts& facts) {
 
 bool saves_without_voters(const PolicyFacts& facts) {
   return is_wished(facts, kKeepAll) || facts.legacy != LegacyMembers::none ||
-         facts.follows_absent_beams || any_other(facts, [](const PolicyStance& other) {
-           return other.is_of_0_9 && other.policy == kKeepAll;
-         });
+         facts.follows_absent_beams;
 }
 
 bool has_founders(const PolicyFacts& facts) {

@@ -25,7 +25,6 @@ struct PolicyStance {
   std::optional<PartitionPolicy> setting;
   bool is_founded = false;   // It belongs to a cluster with voters, or uses a database.
   bool shares_view = false;  // with the member that chooses
-  bool is_of_0_9 = false;    // That release saves under `keep_all` without a setting.
 };
 
 // Legacy members start children without a view, so no voters could fence them.

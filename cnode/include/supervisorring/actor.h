@@ -20,7 +20,7 @@
 // trailing parameters that are a std::optional or SR_KEYWORDS. codec.h lists the types.
 //
 // - The result is the reply to a call, and void is :ok.
-// - A handler that returns an Expected (expected.h) answers {:ok, value} or {:error, reason}.
+// - A std::expected or an Expected (expected.h) is {:ok, value} or {:error, reason}.
 // - A handler that returns a Task is a coroutine (awaitables.h).
 // - A handler whose first parameter is a Stream answers with many values (stream.h).
 //

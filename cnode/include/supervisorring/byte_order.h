@@ -8,12 +8,9 @@ namespace supervisorring::detail {
 // The number as it stands in the bytes, and back.
 template <class Number>
 constexpr Number big_endian(Number number) {
-  if constexpr (std::endian::native == std::endian::little) {
-    if constexpr (sizeof(Number) == 2) return __builtin_bswap16(number);
-    if constexpr (sizeof(Number) == 4) return __builtin_bswap32(number);
-    if constexpr (sizeof(Number) == 8) return __builtin_bswap64(number);
-  }
-  return number;
+  // A tag is an enum of one byte, which std::byteswap does not take.
+  if constexpr (sizeof(Number) == 1 || std::endian::native == std::endian::big) return number;
+  else return std::byteswap(number);
 }
 
 }  // namespace supervisorring::detail

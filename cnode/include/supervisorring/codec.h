@@ -15,7 +15,7 @@
 // | std::map, std::unordered_map        | a map                                               |
 // | std::tuple, std::pair               | a tuple                                             |
 // | std::variant                        | the first alternative that matches                  |
-// | Expected (expected.h)               | {ok, Value} or {error, Reason}                      |
+// | std::expected, Expected             | {ok, Value} or {error, Reason}                      |
 // | Result                              | the same, with a binary as the reason               |
 #pragma once
 
@@ -24,6 +24,7 @@
 #include <compare>
 #include <concepts>
 #include <deque>
+#include <expected>
 #include <limits>
 #include <map>
 #include <optional>
@@ -627,12 +628,18 @@ struct OkOrErrorCodec {
 
 template <class T>
 concept AnyResult = std::same_as<T, Result<boost::mp11::mp_first<T>>>;
+template <class T>
+concept AnyExpected =
+    std::same_as<T, std::expected<typename T::value_type, typename T::error_type>>;
 
 }  // namespace detail
 
-// It is constrained, so a specialization of the user's takes precedence.
+// These two are constrained, so a specialization of the user's takes precedence.
 template <detail::AnyResult T>
 struct Codec<T> : detail::OkOrErrorCodec<T, boost::mp11::mp_first<T>, std::string, Error> {};
+template <detail::AnyExpected T>
+struct Codec<T> : detail::OkOrErrorCodec<T, typename T::value_type, typename T::error_type,
+                                         typename T::unexpected_type> {};
 
 }  // namespace supervisorring
 

@@ -8,10 +8,9 @@
 // A declaration follows the type, in the same namespace. A struct needs a default constructor.
 // This header needs Boost 1.78 or later.
 //
-// Only the listed fields are sent or saved, so the compiler warns of a field that neither the
-// declaration nor SR_NOT_SAVED lists. The warning does not fail a build with -Werror. It can miss a
-// field of a class that has a constructor, a private field or a virtual function, so prefer plain
-// structs.
+// Only the listed fields are sent or saved, so a field that neither the declaration nor
+// SR_NOT_SAVED lists is a compile error. So is a class whose fields the compiler cannot count,
+// which can happen if it has both inherited fields and a constructor or a virtual function.
 #pragma once
 
 #include <boost/version.hpp>
@@ -89,11 +88,13 @@
 //     struct Page { std::string body; std::optional<int> cached_words; };
 //     SR_STATE(Page, 1, body);
 //     SR_NOT_SAVED(Page, cached_words);
-#define SR_NOT_SAVED(Type, ...)                                                                    \
-  __attribute__((unused)) constexpr auto supervisorring_not_saved(Type**) {                        \
-    return ::boost::mp11::mp_list<BOOST_PP_SEQ_ENUM(                                               \
-        BOOST_PP_SEQ_TRANSFORM(SR_TYPE_OF_FIELD, Type, BOOST_PP_VARIADIC_TO_SEQ(__VA_ARGS__)))>(); \
-  }                                                                                                \
+#define SR_NOT_SAVED(Type, ...)                                                          \
+  __attribute__((unused)) constexpr auto supervisorring_not_saved(Type**) {              \
+    SR_BIND_FIELDS(Type);                                                                \
+    return ::supervisorring::detail::NotSaved<                                           \
+        SrBound, BOOST_PP_SEQ_ENUM(BOOST_PP_SEQ_TRANSFORM(                               \
+                     SR_TYPE_OF_FIELD, Type, BOOST_PP_VARIADIC_TO_SEQ(__VA_ARGS__)))>(); \
+  }                                                                                      \
   static_assert(true)
 #define SR_TYPE_OF_FIELD(step, Type, field) decltype(Type::field)
 
@@ -113,24 +114,27 @@
 #define SR_DESCRIBED(macro, Type, form, ...)                                  \
   BOOST_DESCRIBE_STRUCT(Type, (), (__VA_ARGS__))                              \
   [[maybe_unused]] constexpr auto supervisorring_form(Type*) { return form; } \
-  SR_WARN_OF_DOUBTFUL_FIELDS(macro, Type)                                     \
+  SR_CHECK_FIELDS(macro, Type)                                                \
   static_assert(true)
 
 // The template is instantiated at the end of the file, so SR_NOT_SAVED may follow. What warns is
 // the conversion of #Type, since g++ is silent about every token that comes from an installed
 // header. The pragma keeps it a warning under -Werror, except for clang in a macro's argument.
 // clang-format off
-#define SR_WARN_OF_DOUBTFUL_FIELDS(macro, Type)                                                  \
+#define SR_CHECK_FIELDS(macro, Type)                                                             \
   _Pragma("GCC diagnostic push")                                                                 \
   _Pragma("GCC diagnostic warning \"-Wdeprecated-declarations\"")                                \
   template <class SrType>                                                                        \
   void supervisorring_check(Type**, SrType*) {                                                   \
-    struct SrUnlisted {                                                                          \
-      [[deprecated(macro " does not list every field of " #Type ", and an unlisted field is "    \
-                   "lost: add it there or to SR_NOT_SAVED")]] SrUnlisted(const char*) {}         \
-    };                                                                                           \
-    constexpr bool kSrWarns = ::supervisorring::detail::omits_field<SrType>();                   \
-    []() -> ::std::conditional_t<kSrWarns, SrUnlisted, const char*> { return #Type; }();         \
+    using SrList = ::supervisorring::detail::FieldList;                                          \
+    constexpr SrList kSrList = ::supervisorring::detail::field_list<SrType>();                   \
+    static_assert(kSrList != SrList::incomplete,                                                 \
+                  macro " does not list every field of " #Type ", and an unlisted field is "     \
+                  "lost: add it there or to SR_NOT_SAVED");                                      \
+    static_assert(kSrList != SrList::unknown,                                                    \
+                  macro " cannot count the fields of " #Type ", and an unlisted field is lost: " \
+                  "list private fields in `friend SR_NOT_SAVED`, and give a class with "         \
+                  "inherited fields no constructor and no virtual function");                    \
     struct SrAmbiguous {                                                                         \
       [[deprecated("a variant or optional in " #Type " has different values with the same "      \
                    "term, which only a C++ state keeps apart: use alternatives that "            \
@@ -228,17 +232,13 @@ std::type_identity<Type> type_of_member(Type Class::*);
 template <class Field>
 using TypeOfField = typename decltype(type_of_member(Field::pointer))::type;
 
-boost::mp11::mp_list<> supervisorring_not_saved(const void*);
-
 template <class T>
-constexpr bool omits_field() {
-  // NOLINTNEXTLINE(bugprone-multi-level-implicit-pointer-conversion): it selects the fallback.
-  using NotSaved = decltype(supervisorring_not_saved(static_cast<T**>(nullptr)));
-  using Listed =
-      boost::mp11::mp_append<NotSaved, boost::mp11::mp_transform<TypeOfField, Fields<T>>>;
-  if constexpr (HasLaterFields<T>)
-    return has_unlisted_field<T>(boost::mp11::mp_push_back<Listed, LaterFields>());
-  else return has_unlisted_field<T>(Listed());
+constexpr FieldList field_list() {
+  using namespace boost::mp11;
+  using Declared = decltype(supervisorring_not_saved(static_cast<T**>(nullptr)));
+  using Later = mp_if_c<HasLaterFields<T>, mp_list<LaterFields>, mp_list<>>;
+  using Listed = mp_append<typename Declared::Listed, mp_transform<TypeOfField, Fields<T>>, Later>;
+  return judge_fields<T, typename Declared::Bound>(Listed());
 }
 
 // Tells whether the types show that a value of each has the same term.

@@ -14,14 +14,13 @@
 // An error is an ordinary reply, so it undoes no change to the state. A caller in C++ gets the same
 // Expected, whereas a timeout or a crash throws RequestFailed.
 //
-// The members are named as those of C++23's std::expected. No other header includes this one, since
-// a program may have its own types of these names.
+// It is a std::expected whose accessors are checked, and a handler may also return the standard's
+// type. No other header includes this one, since a program may have its own types of these names.
 #pragma once
 
-#include <concepts>
-#include <optional>
+#include <expected>
+#include <memory>
 #include <stdexcept>
-#include <type_traits>
 #include <utility>
 #include <variant>
 
@@ -30,57 +29,49 @@
 namespace supervisorring {
 
 template <class E>
-struct Unexpected {
-  explicit Unexpected(E why) : reason(std::move(why)) {}
-  E reason;
-};
+using Unexpected = std::unexpected<E>;
 
 template <class T, class E = Atom>
-class [[nodiscard]] Expected {
-  using Value = std::conditional_t<std::is_void_v<T>, std::monostate, T>;
+class [[nodiscard]] Expected : public std::expected<T, E> {
+  using Standard = std::expected<T, E>;
 
  public:
-  Expected() = default;
-  template <class From = Value,
-            class = std::enable_if_t<!std::is_same_v<std::remove_cvref_t<From>, Expected>>,
-            class = std::enable_if_t<std::is_convertible_v<From, Value>>>
-  Expected(From&& value) : state_(std::in_place_index<0>, std::forward<From>(value)) {}
-  template <std::convertible_to<E> From>
-  Expected(Unexpected<From> error) : state_(std::in_place_index<1>, std::move(error.reason)) {}
-
-  bool has_value() const { return state_.index() == 0; }
-  explicit operator bool() const { return has_value(); }
+  using Standard::Standard;
+  Expected(Standard standard) : Standard(std::move(standard)) {}
 
   // These throw std::runtime_error with the reason if there is no value.
-  Value& value() & {
-    check();
-    return std::get<0>(state_);
+  template <class Self>
+  decltype(auto) value(this Self&& self) {
+    self.check();
+    return std::forward<Self>(self).Standard::operator*();
   }
-  const Value& value() const& {
-    check();
-    return std::get<0>(state_);
+  template <class Self>
+  decltype(auto) operator*(this Self&& self) {
+    return std::forward<Self>(self).value();
   }
-  Value&& value() && { return std::move(value()); }
-  Value& operator*() & { return value(); }
-  const Value& operator*() const& { return value(); }
-  Value&& operator*() && { return std::move(value()); }
-  Value* operator->() { return &value(); }
-  const Value* operator->() const { return &value(); }
+  auto* operator->(this auto&& self) { return std::addressof(self.value()); }
 
   // Throws std::bad_variant_access if there is a value.
-  const E& error() const { return std::get<1>(state_); }
+  template <class Self>
+  decltype(auto) error(this Self&& self) {
+    if (self.has_value()) throw std::bad_variant_access();
+    return std::forward<Self>(self).Standard::error();
+  }
 
-  bool operator==(const Expected&) const = default;
+  // The standard's operators would take the second operand for a value. As a template, this one
+  // does not compete for a second operand that is one.
+  template <std::same_as<Expected> Same>
+  friend bool operator==(const Expected& a, const Same& b) {
+    return static_cast<const Standard&>(a) == static_cast<const Standard&>(b);
+  }
 
  private:
   void check() const {
     constexpr std::size_t kShown = 500;
-    if (has_value()) return;
+    if (this->has_value()) return;
     throw std::runtime_error("expected a value, got the error " +
-                             to_text(as_term(error()), kShown));
+                             to_text(as_term(Standard::error()), kShown));
   }
-
-  std::variant<Value, E> state_;
 };
 
 template <class T, class E>

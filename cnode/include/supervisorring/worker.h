@@ -113,7 +113,7 @@ class WorkerRegistry {
 
 // Bumped when GenServer, WorkerRegistry, Term or its Node change their layout: a shared object of
 // another version is refused.
-inline constexpr std::uint32_t kWorkersAbi = 9;
+inline constexpr std::uint32_t kWorkersAbi = 10;
 inline constexpr const char* kWorkersAbiSymbol = "supervisorring_workers_abi";
 inline constexpr const char* kWorkersSymbol = "supervisorring_workers";
 inline constexpr const char* kLibrarySymbol = "supervisorring_library";  // only the library has it

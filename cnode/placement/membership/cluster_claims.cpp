@@ -43,11 +43,11 @@ std::optional<Term::Pair> ClusterClaims::entry() const {
   return Term::Pair{atom("lineage"), to_term(claim())};
 }
 
-// Release 0.9 leaves the entry out if it uses no voters.
 Result<bool> ClusterClaims::on_hello(ProcessContext& /*context*/, const Term& node,
                                      const Term& entries) {
   const Term* const claim = entries.find("lineage");
-  return on_claim(node, claim != nullptr ? *claim : to_term(ClusterClaim{}));
+  if (claim == nullptr) return Error{"the entry lineage is missing"};
+  return on_claim(node, *claim);
 }
 
 Result<bool> ClusterClaims::on_claim(const Term& node, const Term& term) {

@@ -36,18 +36,16 @@ std::optional<Term::Pair> PolicyAgreement::entry() const {
 // cannot dissolve the voters. But C nodes follow their BEAMs, and all give way to a legacy member.
 std::optional<PartitionPolicy> PolicyAgreement::wish() const {
   if (settings_.partitions_setting || !settings_.uses_voters()) return settings_.partitions_setting;
-  const bool follows =
-      settings_.host->kind() == MemberKind::native && beams_keep_all(kOldestPeer) == true;
+  const bool follows = settings_.host->kind() == MemberKind::native && beams_keep_all() == true;
   if (follows || views_.has_older_members()) return std::nullopt;
   return PartitionPolicy::quorum;
 }
 
-// Returns nullopt unless a BEAM member of that release or a later one is up.
-std::optional<bool> PolicyAgreement::beams_keep_all(ReleaseNumber since) const {
+// Returns nullopt unless a BEAM member is up.
+std::optional<bool> PolicyAgreement::beams_keep_all() const {
   std::optional<bool> keep_all;
   for (const Term& node : peers_.ring.up())
-    if (const PeerInfo* const peer = peers_.find(node);
-        peer != nullptr && peer->is_beam() && peer->release >= since)
+    if (const PeerInfo* const peer = peers_.find(node); peer != nullptr && peer->is_beam())
       keep_all = keep_all == true || peer->partitions_setting == PartitionPolicy::keep_all;
   return keep_all;
 }
@@ -60,8 +58,7 @@ PolicyStance PolicyAgreement::stance_of(const Term& node, const PeerInfo& peer) 
   return {.policy = peer.policy(),
           .setting = peer.partitions_setting,
           .is_founded = settings_.has_database || views_.claims().is_founded(node),
-          .shares_view = views_.view() != nullptr && views_.view()->find(node) != nullptr,
-          .is_of_0_9 = peer.release < kThisRelease};
+          .shares_view = views_.view() != nullptr && views_.view()->find(node) != nullptr};
 }
 
 // A ring keeps the names of former members. A node that has started by itself cannot tell them from
@@ -108,10 +105,9 @@ bool PolicyAgreement::refresh(ProcessContext& context) {
   if (settings_.nano_ring == nullptr || ring.nodes().empty() || ring.leaving()) return false;
   if (views_.view() != nullptr || (ring.is_up(ring.self()) && views_.has_older_members()))
     is_joining_ = false;
-  // C nodes mostly have no setting, and must not found the ring whenever its BEAMs restart. Release
-  // 0.9 announces its default as a setting, so that is no choice.
+  // C nodes mostly have no setting, and must not found the ring whenever its BEAMs restart.
   if (settings_.host->kind() == MemberKind::native)
-    have_beams_kept_all_ = beams_keep_all(kThisRelease).value_or(have_beams_kept_all_);
+    have_beams_kept_all_ = beams_keep_all().value_or(have_beams_kept_all_);
 
   // A database fences by itself, so its members need not agree.
   const bool is_free = settings_.has_database && settings_.partitions_setting;

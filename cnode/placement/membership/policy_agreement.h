@@ -50,7 +50,7 @@ class PolicyAgreement final : public PeerTopic, public Founder {
   PolicyStance stance_of(const Term& node, const PeerInfo&) const;
   std::size_t nodes_that_may_run() const;
   std::optional<PartitionPolicy> wish() const;
-  std::optional<bool> beams_keep_all(ReleaseNumber since) const;
+  std::optional<bool> beams_keep_all() const;
   void change_to(ProcessContext&, PartitionPolicy, const PolicyFacts&);
   bool has_states() const;
 

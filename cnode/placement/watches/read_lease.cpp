@@ -61,8 +61,8 @@ void ReadLease::ask(ProcessContext& context) {
   const Term request = tuple(atom("lease"), to_term(views_.view()->number),
                              integer(asked_at_.time_since_epoch().count()));
   for (const Term& node : grantors().voters)
-    if (const PeerInfo* const peer = peers_.find(node); peer && peer->release >= kThisRelease)
-      if (views_.knows_views(node)) send_to_peer(context, node, request);
+    if (peers_.find(node) != nullptr && views_.knows_views(node))
+      send_to_peer(context, node, request);
 }
 
 WriteQuorum ReadLease::grantors() const {
@@ -76,12 +76,9 @@ WriteQuorum ReadLease::grantors() const {
 }
 
 Instant ReadLease::end_of_grant(const Term& node) const {
-  const PeerInfo* const peer = peers_.find(node);
   // Beside a database, a node that this member has never met can take over while it is paused.
-  if (node == peers_.ring.self() && !stores_.database) return kUnlimited;
-  // Release 0.9 grants nothing, and all reads would turn into writes during an upgrade.
-  if (node == peers_.ring.self() || (peer && peer->release < kThisRelease))
-    return asked_at_ + (kGrant - kMargin);
+  if (node == peers_.ring.self())
+    return stores_.database ? asked_at_ + (kGrant - kMargin) : kUnlimited;
 
   const auto grant = got_.find(node);
   if (grant == got_.end() || grant->second.incarnation != views_.incarnation_of(node))

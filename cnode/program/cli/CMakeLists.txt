@@ -8,8 +8,6 @@ list(FILTER cli_sources EXCLUDE REGEX "/main\\.cpp$")
 add_library(sr_cli STATIC ${cli_sources})
 target_link_libraries(sr_cli PUBLIC sr_program ErlInterface::ei)
 sr_unity(sr_cli)
-# ei.h: the threaded erl_errno, which libei has.
-target_compile_definitions(sr_cli PRIVATE _REENTRANT)
 
 add_library(sr_main OBJECT main.cpp)
 target_link_libraries(sr_main PUBLIC sr_cli PRIVATE CLI11::CLI11)
@@ -73,3 +71,5 @@ target_link_directories(ringnode_glibc BEFORE PRIVATE ${archives})
 target_link_options(ringnode_glibc PRIVATE -s ${export_option} LINKER:--gc-sections)
 set_target_properties(ringnode_glibc PROPERTIES OUTPUT_NAME ringnode-glibc SKIP_BUILD_RPATH ON
   LINK_LIBRARY_OVERRIDE "WHOLE_ARCHIVE,${whole_archives}" LINK_DEPENDS ${exports})
+
+include(runtime_libraries.cmake)

@@ -18,15 +18,6 @@ install(FILES ringnode.service ringnode-backup.service ringnode-backup.timer
   DESTINATION lib/systemd/system COMPONENT ringnode EXCLUDE_FROM_ALL)
 install(FILES ringnode.default DESTINATION /etc/default RENAME ringnode
   COMPONENT ringnode EXCLUDE_FROM_ALL)
-# A compiler that is not Debian's has a newer libstdc++ than the system, so the package brings that.
-execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.so.6
-  OUTPUT_VARIABLE cxx_library OUTPUT_STRIP_TRAILING_WHITESPACE)
-file(REAL_PATH "${cxx_library}" cxx_library)
-if(EXISTS "${cxx_library}" AND NOT cxx_library MATCHES "^/usr/lib")
-  install(FILES ${cxx_library} DESTINATION lib/ringnode RENAME libstdc++.so.6
-    COMPONENT ringnode EXCLUDE_FROM_ALL)
-  target_link_options(ringnode PRIVATE "LINKER:-rpath,$ORIGIN/../lib/ringnode")
-endif()
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/_build/docs/ DESTINATION share/doc/supervisorring-doc/html
   COMPONENT supervisorring-doc EXCLUDE_FROM_ALL PATTERN modules EXCLUDE)
 foreach(package ringnode libsupervisorring-dev)

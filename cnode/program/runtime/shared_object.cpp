@@ -95,7 +95,8 @@ std::string explain_loader_error(std::string error, const std::string& file) {
     return error + "; link the source or the library that defines it";
   if (error.find("GLIBCXX_") != std::string::npos || error.find("CXXABI_") != std::string::npos)
     return error +
-           "; its compiler is newer than this system's libstdc++, so build it on such a system";
+           "; its compiler is newer than that of ringnode, so compile both with the same one. For "
+           "Mix and rebar3, set SUPERVISORRING_COMPILE=1";
   return error;
 }
 

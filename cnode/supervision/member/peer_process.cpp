@@ -266,9 +266,7 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
     hello.key = peer->second.key;
     if (peer->second.is_outdated()) hello.supervisors.clear();
   }
-  // Release 0.9 sends a large state only to a member that has `pieces`.
-  std::vector<Term::Pair> entries{{atom("release"), to_term(kThisRelease)},
-                                  {atom("pieces"), Term::boolean(true)}};
+  std::vector<Term::Pair> entries{{atom("release"), to_term(kThisRelease)}};
   for (const PeerTopic* topic : parts_.topics)
     if (auto entry = topic->entry()) entries.push_back(std::move(*entry));
   hello.entries = Term::map(std::move(entries));

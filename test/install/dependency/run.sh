@@ -67,9 +67,16 @@ run_until() {
   wait "$member" || fail $? "$@"
 }
 
+# The machine that runs the program $1 may lack this compiler. A static binary passes too.
+has_own_runtime() {
+  ! ldd "$1" 2>&1 | grep -E 'libstdc|libgcc' | grep -v "=> $dir/" ||
+    { echo "FAILED: $1 needs these libraries of the system"; exit 1; }
+}
+
 rebar_release() {
   step rebar3 release
   test -x _build/default/rel/rebar_user/lib/supervisorring-*/priv/ringnode
+  has_own_runtime _build/default/rel/rebar_user/lib/supervisorring-*/priv/ringnode
   check _build/default/rel/rebar_user/bin/rebar_user -noshell
   documented erl -noshell -pa _build/default/lib/*/ebin _build/default/checkouts/*/ebin -eval \
     '{ok, {docs_v1, _, _, _, _, _, Docs}} = code:get_doc(supervisorring),
@@ -108,13 +115,16 @@ follow() {
     return
   fi
   mkdir "$dir/$page" && cd "$dir/$page" && ln -s "$root" supervisorring
+  # The page installs into an empty /usr/local, where GCC and CMake may have been.
+  tools=$dir/$page-tools && mkdir "$tools"
   # shellcheck disable=SC2016
-  env -i HOME="$PWD" TMPDIR="$PWD" PATH="/usr/local/bin:$PATH:/usr/sbin" LANG=C.UTF-8 \
+  env -i HOME="$PWD" TMPDIR="$PWD" PATH="/usr/local/bin:$tools:$PATH:/usr/sbin" LANG=C.UTF-8 \
     ${LD_LIBRARY_PATH:+"LD_LIBRARY_PATH=$LD_LIBRARY_PATH"} MIX_OS_CONCURRENCY_LOCK=0 \
     ERL_FLAGS="${ERL_FLAGS:-}" timeout --signal KILL "$limit_s" unshare "$@" sh -ec '
       ip link set lo up
+      mount --bind /usr/local/bin "$1"
       for folder in bin include lib share; do mount -t tmpfs none "/usr/local/$folder"; done
-      elixir "$0"; exit' "$here/$page.exs" >"$dir/log" 2>&1 || fail $? "$page.exs"
+      elixir "$0"; exit' "$here/$page.exs" "$tools" >"$dir/log" 2>&1 || fail $? "$page.exs"
 }
 
 # A git dependency. Its program comes from a file, and then from a URL that the project's
@@ -181,10 +191,12 @@ serve_program() {
 cmake_user() {
   installed="$dir/installed"
   step cmake --install "$build" --prefix "$installed"
+  has_own_runtime "$installed/bin/ringnode"
   cp -r "$here/cmake_user" "$dir" && cd "$dir/cmake_user"
   step cmake -B build -DCMAKE_PREFIX_PATH="$installed"
   step cmake --build build
   step build/counter_test
+  step "$installed/bin/ringnode" workers build/libei_user.so
   step epmd -daemon
   export RELEASE_COOKIE="cookie_$$"
   check build/program "program_$$@127.0.0.1"

@@ -35,11 +35,16 @@ defmodule WorkersTest do
     edit("lib/my_app/application.ex", ~r/children = \[/, supervisor)
     edit("test/my_app_test.exs", ~r/assert .*/, "assert {:ok, 48} = #{show("{:book, 2}")}")
     # The copy saves compiling the dependency again.
-    assert run("cp -a _build/dev _build/test && mix test") =~ ~r/ 0 failures|Result: \d+ passed/
+    tested = run("cp -a _build/dev _build/test && mix test")
+    assert tested =~ ~r/ 0 failures|Result: \d+ passed/
+    assert compiled(tested) == []
     # The test includes one source, and needs the fee of another.
     gtest = String.replace(gtest, "integer(48)", "integer(48 + 3)")
     write("test/seats_test.cpp", gtest <> "TEST(Other, Fails) { FAIL(); }")
-    assert run("mix supervisorring.test --gtest_filter=Seats.*") =~ "[  PASSED  ] 1 test"
+    edit("c_src/seats.cpp", ~r/\z/, "// The test compiles this, so nothing else has to.\n")
+    tested = run("mix supervisorring.test --gtest_filter=Seats.*")
+    assert tested =~ "[  PASSED  ] 1 test"
+    assert compiled(tested) == []
     assert run("! mix supervisorring.test") =~ "[  FAILED  ] Other.Fails"
     release(Enum.take(guide, -2))
 
@@ -101,7 +106,10 @@ defmodule WorkersTest do
   defp release([[_, start], [_, c_node]]) do
     [build, "cd " <> folder, variables, daemon] = String.split(start, "\n", trim: true)
     run("cp -a _build/dev _build/prod && #{build} && mv #{folder} ../moved && rm -r _build")
+    assert File.read!("compile_commands.json") =~ "-O2"
     File.cd!("../moved")
+    # The release needs nothing of the compiler's installation.
+    assert run("ldd lib/supervisorring-*/priv/ringnode-glibc") =~ ~r{libstdc\S+ => \S+/moved/lib/}
     run("#{variables}\n#{daemon}")
     Terminal.open("#{variables}\n#{c_node}")
 
@@ -175,6 +183,8 @@ defmodule WorkersTest do
     assert File.read!("compile_commands.json") =~ ~S("-O0", "-DNAME=\u0022a b\u0022", "-c")
 
     c_files(set)
+    erl_interface()
+    macro_before_header()
     diagnostics()
     sanitizer()
 
@@ -201,6 +211,25 @@ defmodule WorkersTest do
     set.(inspect(options))
     write("c_src/vendor/sum.h", "#define FEE 2")
     assert run(call(:flags)) =~ "value: 3"
+  end
+
+  defp erl_interface do
+    write("c_src/value.cpp", """
+    #include <supervisorring/ei.h>
+    using namespace supervisorring;
+    int value() { EiBuffer out; ei_x_encode_long(out.get(), 7); return from_ei(*out).to_int64(); }
+    """)
+
+    assert run(call(:flags)) =~ "value: 7"
+    write("c_src/value.cpp", ~s[extern "C" int sum(int);\nint value() { return sum(1); }])
+  end
+
+  # A precompiled header must not come before a directive that the source has first.
+  defp macro_before_header do
+    write("c_src/early.h", "#ifdef SUPERVISORRING_WORKERS\n#error\n#endif\n")
+    write("c_src/more.cpp", ~s[#include "early.h"\n#include <supervisorring/worker.h>\n])
+    assert compiled(run("mix compile")) == ["c_src/more.cpp", "c_src/value.cpp"]
+    assert Path.wildcard("_build/dev/**/worker.h.gch", match_dot: true) != []
   end
 
   defp diagnostics do

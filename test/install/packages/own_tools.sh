@@ -28,13 +28,22 @@ write sys/fs/cgroup/memory/memory.limit_in_bytes 1073741824
 expect "jobs in a small container" "$(count_jobs)" 1
 
 # This PATH has neither dpkg nor apt.
-for tool in grep readlink uname make cmake ninja erl elixir rebar3; do
+for tool in dirname grep readlink sed uname make cmake ninja erl elixir rebar3; do
   stand_in "$tool" "exec '$(command -v "$tool")' \"\$@\""
 done
 stand_in ip true
 stand_in c++ "PATH='$PATH' exec ${CXX:-c++} \"\$@\""
 setup() { PATH=$work/bin CXX=c++ scripts/setup 2>&1; }
 expect "setup with all tools" "$(setup)" ""
+
+stand_in cmake 'echo cmake version 4.3.9'
+stand_in old-g++ "[ \$1 != -dumpfullversion ] || { echo 12.2.0; exit; }
+  exec c++ -U__clang__ -U__GNUC__ -D__GNUC__=12 \"\$@\""
+said=$(PATH=$work/bin CXX=old-g++ scripts/setup 2>&1) && said="setup succeeds"
+expect "setup with old tools" "$(grep -oE 'has GCC.*|/scripts/toolchain' <<<"$said" | xargs)" \
+  "has GCC 12.2.0 and CMake 4.3.9. /scripts/toolchain"
+stand_in cmake "exec '$(command -v cmake)' \"\$@\""
+
 rm "$work/bin/ninja" "$work/bin/rebar3"
 expect "setup without two tools" "$(setup | cut -d: -f2)" " ninja-build rebar3"
 stand_in uname 'echo Darwin'

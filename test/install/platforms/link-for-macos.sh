@@ -6,11 +6,11 @@ cd "$(dirname "$0")/../../.."
 build=$PWD/_build/macos
 export ZIG_GLOBAL_CACHE_DIR=$build/cache ZIG_LOCAL_CACHE_DIR=$build/cache
 
-.ci/conda-install "$build/zig" bin/zig zig=0.15
-CONDA_OVERRIDE_OSX=14.0 .ci/conda-install "$build/libraries" bin/erl --platform osx-arm64 \
+scripts/conda-install "$build/zig" bin/zig zig=0.15
+CONDA_OVERRIDE_OSX=14.0 scripts/conda-install "$build/libraries" bin/erl --platform osx-arm64 \
   openssl libsqlite erlang libcxx
 # Only the headers of these are used, so their platform does not matter.
-.ci/conda-install "$build/headers" include/xxhash.h \
+scripts/conda-install "$build/headers" include/xxhash.h \
   libboost-devel spdlog cli11 nlohmann_json xxhash libpq
 
 # The linker of zig lacks some of Apple's flags, so LLVM's takes its place.

@@ -5,11 +5,8 @@ if(NOT SR_CLANG)
 endif()
 add_test(NAME diagnostics COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/diagnostics.sh ${CMAKE_CXX_COMPILER}
   -I${Boost_INCLUDE_DIRS})
-# This run also shows that the headers are C++20. In C++23, clang destroys the std::unique_ptr of
-# fields.txt at compile time, which guides/reference/cpp.md states as a limit.
 add_test(NAME diagnostics_clang COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/diagnostics.sh ${SR_CLANG}
-  -std=c++20
-  -I${Boost_INCLUDE_DIRS})
+  -ferror-limit=0 -I${Boost_INCLUDE_DIRS})
 add_test(NAME old_boost COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/old_boost.sh ${PROJECT_BINARY_DIR})
 add_test(NAME statics COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/statics.sh ${CMAKE_CXX_COMPILER}
   -I${Boost_INCLUDE_DIRS})

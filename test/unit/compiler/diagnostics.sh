@@ -22,14 +22,16 @@ fail() {
 }
 
 # An installed header is a system header, in which a compiler suppresses warnings.
-sed -nE 'h; s|^(SR_\w+)\((\w+).*// warns.*|\1 \2|p; g; s|^SR_\w+\((\w+).* ambiguous$|\1|p' \
-  "$here/fields.txt" | sort >expected
+sed -nE 'h; s,^(SR_\w+)\((\w+).*// (omits|uncounted).*,\3 \1 \2,p
+  g; s,^SR_\w+\((\w+).* ambiguous$,ambiguous \1,p' "$here/fields.txt" | sort >expected
 for flag in -I -isystem; do
-  "${compile[@]}" -Wall -Wextra -Wshadow -Wconversion -Werror "$flag" "$include" -fsyntax-only \
-    -x c++ "$here/fields.txt" 2>said || fail "fields.txt does not compile with $flag"
-  sed -nE '/warning: /{s/.*(SR_\w+) does not list every field of (\w+).*/\1 \2/
-    s/.*optional in (\w+) has different values.*/\1/;p}' said | sort |
-    diff expected - || fail "fields.txt has other warnings with $flag"
+  "${compile[@]}" -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror "$flag" "$include" \
+    -fsyntax-only -x c++ "$here/fields.txt" 2>said && fail "fields.txt compiles with $flag"
+  sed -nE '/(error|warning): /{
+    s/.*error: .*(SR_\w+) does not list every field of (\w+).*/omits \1 \2/
+    s/.*error: .*(SR_\w+) cannot count the fields of (\w+).*/uncounted \1 \2/
+    s/.*warning: .*optional in (\w+) has different values.*/ambiguous \1/;p}' said | sort |
+    diff expected - || fail "fields.txt has other diagnostics with $flag"
 done
 
 printf '#include <supervisorring/%s.h>\n' durable expected >prelude.h

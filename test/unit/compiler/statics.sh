@@ -9,7 +9,7 @@ library=$(mktemp)
 trap 'rm -f "$library"' EXIT
 
 # An optimiser would only remove such symbols.
-"$@" -std=c++20 -Wall -Werror -fPIC -shared -I "$here/../../../cnode/include" "$here/statics.cc" \
+"$@" -std=c++23 -Wall -Werror -fPIC -shared -I "$here/../../../cnode/include" "$here/statics.cc" \
   -o "$library"
 symbols=$(nm --dynamic "$library")
 grep -q OwnState <<<"$symbols"

@@ -48,12 +48,9 @@ defmodule Chaos.General.Setup do
     ]
   end
 
-  # A ring keeps its configuration through an upgrade, and release 0.9 needs `join`.
-  defp joining(%{configuration: settings}, join), do: Keyword.merge([join: join], settings)
   defp joining(%{connected: true} = plan, _join), do: policy(plan)
   defp joining(plan, join), do: [join: join] ++ policy(plan)
 
-  defp policy(%{configuration: settings}), do: Keyword.take(settings, [:partitions])
   defp policy(%{policy: :quorum, store: :embedded}), do: []
   defp policy(%{connected: true} = plan), do: [partitions: plan.policy, cluster_size: 3]
   defp policy(plan), do: [partitions: plan.policy]

@@ -8,8 +8,7 @@ defmodule Chaos.Upgrade do
   mixed ring. One member is rolled back half-way, and upgraded again. The plan ends with a restart
   of all members from their disks.
 
-  The members keep their settings. Under `keep_all` they have none, so the ring is founded when the
-  last of them is upgraded.
+  The members keep their settings. Under `quorum` with the embedded store, they have none.
   """
   alias Chaos.{Child, Member, Round}
 
@@ -17,9 +16,6 @@ defmodule Chaos.Upgrade do
   @idle ~w(server_checkpoint server_both cpp_both mixed_both)a
   @busy ~w(server_migrate server_both cpp_migrate cpp_both mixed_migrate mixed_both)a
   @states 5000
-  # These are the README's and the production settings of release 0.9.
-  @readme [join: :connected, partitions: :quorum, cluster_size: 3]
-  @production @readme ++ [bootstrap: :manual]
 
   def plan(seed, choices) do
     :rand.seed(:exsss, seed)
@@ -28,9 +24,6 @@ defmodule Chaos.Upgrade do
 
     {rounds, []} =
       Enum.map_reduce(steps(Enum.shuffle(@members)), @members, fn {type, hit}, old ->
-        empty =
-          if old == [] and empty.store == :embedded, do: %{empty | policy: :quorum}, else: empty
-
         {type, old} =
           case type do
             :upgrade -> {:upgrade, old -- hit}
@@ -48,7 +41,6 @@ defmodule Chaos.Upgrade do
       members: @members,
       store: choices.store,
       sync: :default,
-      configuration: if(policy == :quorum, do: [partitions: :quorum], else: []),
       connected: false,
       bad_children: false,
       otp_defaults: true,
@@ -66,12 +58,7 @@ defmodule Chaos.Upgrade do
   def with_new_names(plan) do
     :rand.seed(:exsss, plan.seed)
 
-    variants =
-      if plan.policy == :quorum,
-        do: [roll: @readme, rename: @production],
-        else: [roll: [join: :connected]]
-
-    for {type, configuration} <- variants do
+    for type <- if(plan.policy == :quorum, do: [:roll, :rename], else: [:roll]) do
       {[a, b, c, d | _], [x, y | _]} =
         Member.names() |> Enum.shuffle() |> Enum.split_with(&Member.beam?/1)
 
@@ -85,7 +72,7 @@ defmodule Chaos.Upgrade do
         end)
 
       plan = %{plan | test: :"upgrade_by_#{type}", members: members, rounds: rounds}
-      %{plan | connected: true, configuration: configuration}
+      %{plan | connected: true}
     end
   end
 

@@ -11,3 +11,6 @@ target_link_libraries(counter supervisorring::worker)
 
 add_executable(counter_test counter_test.cpp)
 target_link_libraries(counter_test supervisorring::cnode GTest::gtest_main)
+
+add_library(ei_user MODULE ei_user.cpp)
+target_link_libraries(ei_user supervisorring::worker)

@@ -117,7 +117,9 @@ life() ->
      {"`GenServer.call({Id, Node}, …)`",
       fun(#{increment := Increment}) -> {[1, 2], [Increment(), Increment()]} end},
      {"`call/3`, `call/4`", fun(#{call := Call, id := Id}) ->
-         {[3, 4], [Call(call, [?SUP, Id, increment]), Call(call, [?SUP, Id, increment, 5000])]}
+         Before = Call(call, [?SUP, Id, get]),
+         {[Before + 1, Before + 2],
+          [Call(call, [?SUP, Id, increment]), Call(call, [?SUP, Id, increment, 5000])]}
      end},
      {"`cast/3`", fun(#{call := Call, id := Id}) ->
          {{ok, 8}, {Call(cast, [?SUP, Id, {set, 7}]), Call(call, [?SUP, Id, increment])}}

@@ -1,5 +1,5 @@
-%% Members of the releases before 0.9 are kept apart, and upgrade with a stop. Such a member is
-%% played by the legacy gossip and a process that says the hello of 0.8.
+%% Members of the releases before 0.10 are kept apart, and upgrade with a stop. Such a member is
+%% played by the legacy gossip and a process that says the hello of 0.9.
 -module(outdated_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 
@@ -13,7 +13,8 @@
 -define(QUORUM, #{join => connected, partitions => quorum, cluster_size => 3}).
 -define(KEEP_ALL, #{join => connected, partitions => keep_all}).
 -define(IDS, lists:seq(1, 20)).
--define(ADVICE, " runs a release before 0.9 (upgrade all members to 0.9 first, or stop them all").
+-define(ADVICE,
+        " runs a release before 0.10 (upgrade all members to 0.10 first, or stop them all").
 
 suite() -> [{timetrap, {seconds, 90}}].
 
@@ -34,7 +35,7 @@ kept_apart(#{partitions := Policy} = Env) ->
     [#{node := Node} = First | _] = Members = embedded_kit:ring(["x", "y"], Env),
     [1 = call(First, Id, {add, 1}) || Id <- ?IDS],
     Voters = status(First, voters),
-    Hello = #{key => make_ref(), views => 7, cluster => {0, unfounded}, rows => true,
+    Hello = #{key => make_ref(), views => 7, pieces => true,
               partitions => Policy, setting => Policy},
     Store = maps:from_list([{store, postgres} || is_map_key(store, Env)]),
     Outdated = [join("old", maps:merge(Hello, Store), Node)],
@@ -62,7 +63,7 @@ a_newcomer_is_refused(Env, Node) ->
         ++ [Arg || #{partitions := quorum} <- [Env], Arg <- ["--partitions", "quorum"]]
         ++ [Arg || #{store := Url} <- [Env], Arg <- ["--store", Url]],
     {Status, Text} = ring_cluster:command(ring_cluster:run_args("z") ++ Args),
-    ?assert(Status > 0 andalso has(Text, "not joining: .*runs a release before 0.9"), Text).
+    ?assert(Status > 0 andalso has(Text, "not joining: .*runs a release before 0.10"), Text).
 
 %% Their file `views' has neither replica ids nor the cluster's id.
 voters_of_0_3_upgrade_with_a_stop(_Config) ->

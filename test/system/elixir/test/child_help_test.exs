@@ -17,7 +17,8 @@ defmodule ChildHelpTest do
   test "the compiler takes the options of its example" do
     [example] = examples(Mix.Tasks.Compile.Supervisorring)
     project = eval(example)
-    tools = :supervisorring_toolchain.new("package", project[:supervisorring])
+    paths = %{package: "package", cache: "cache", purpose: :production}
+    tools = :supervisorring_toolchain.new(Map.put(paths, :options, project[:supervisorring]))
 
     assert hd(project[:compilers]) == :supervisorring
     assert "-Wall" in :supervisorring_toolchain.compile_command(tools)

@@ -202,9 +202,7 @@ defmodule DocumentsTest do
     alone? = &(&1.code =~ include and &1.language != "cpp worker")
     files = for block <- blocks, alone?.(block), do: located(block)
 
-    for block <- blocks,
-        [_, header] <- Regex.scan(~r{\A// (\w+\.(?:h|cpp))\n}, block.code),
-        do: File.write!(Path.join(dir, header), ["#pragma once\n", located(block)])
+    write_named(blocks, dir)
 
     together = [
       "#include <gtest/gtest.h>\n#include <supervisorring/cnode.h>\n",
@@ -231,7 +229,14 @@ defmodule DocumentsTest do
     |> report()
   end
 
+  defp write_named(blocks, dir) do
+    for block <- blocks,
+        [_, header] <- Regex.scan(~r{\A// (\w+\.(?:h|cpp))\n}, block.code),
+        do: File.write!(Path.join(dir, header), ["#pragma once\n", located(block)])
+  end
+
   defp library(block, dir) do
+    write_named(blocks(block.file, ["cpp"]), dir)
     path = Path.join(dir, "#{name(block.file)}_#{block.line}")
     flags = ["-std=c++23", "-shared", "-fPIC", "-I", installed(dir), "-o", path <> ".so"]
     report(errors({located(block), path <> ".cpp"}, flags))
@@ -242,7 +247,10 @@ defmodule DocumentsTest do
 
   defp errors({code, file}, flags) do
     File.write!(file, code)
-    {output, status} = System.cmd("g++", flags ++ [file], stderr_to_stdout: true)
+    ei = List.last(Path.wildcard("#{:code.lib_dir()}/erl_interface-*"))
+    libraries = if "-shared" in flags, do: ["#{ei}/lib/libei.a"], else: []
+    arguments = flags ++ ["-pthread", "-I", "#{ei}/include", file] ++ libraries
+    {output, status} = System.cmd("g++", arguments, stderr_to_stdout: true)
     if status == 0, do: [], else: [output]
   end
 

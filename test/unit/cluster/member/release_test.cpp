@@ -15,8 +15,8 @@ TEST(ReleaseNumber, IsThatOfTheApplication) {
 TEST(ReleaseNumber, OnlyTheLastReleaseAndLaterOnesArePeers) {
   EXPECT_EQ(release_in(Term::map({{atom("release"), to_term(kThisRelease)}})), kThisRelease);
   EXPECT_GE(release_in(test::T("#{release => {1, 0}}")), kOldestPeer);
-  EXPECT_EQ(release_in(test::T("#{setting => none, pieces => true}")), kOldestPeer);
-  EXPECT_LT(release_in(test::T("#{setting => none, rows => true}")), kOldestPeer);
+  EXPECT_EQ(release_in(test::T("#{release => {0, 10}}")), kOldestPeer);
+  EXPECT_LT(release_in(test::T("#{setting => none, pieces => true}")), kOldestPeer);
   EXPECT_LT(release_in(test::T("#{release => soon}")), kOldestPeer);
 }
 

@@ -104,14 +104,13 @@ TEST_F(PolicyChoice, ARingWithoutSettingsIsFoundedOnlyForAReason) {
   }
 }
 
-TEST_F(PolicyChoice, LegacyMembersAndThoseOf09SaveWithoutVotersAndFoundNothing) {
+TEST_F(PolicyChoice, LegacyMembersSaveWithoutVotersAndFoundNothing) {
   others_are({}, {});
   facts.has_states = true;
-  std::vector<PolicyFacts> rings(4, facts);
+  std::vector<PolicyFacts> rings(3, facts);
   rings[0].legacy = LegacyMembers::up;
   rings[1].legacy = LegacyMembers::down;
-  rings[2].others.at(atom("b")).is_of_0_9 = true;
-  rings[3].follows_absent_beams = true;
+  rings[2].follows_absent_beams = true;
   for (const PolicyFacts& ring : rings) {
     EXPECT_TRUE(saves_without_voters(ring));
     EXPECT_EQ(choose_policy(ring), keep_all);

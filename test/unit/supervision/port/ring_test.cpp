@@ -177,8 +177,8 @@ TEST_F(PortRingTest, ItSaysHelloAsABeam) {
   for (const char* part :
        {"{send,{supervisorring_peer,p@h},{supervisorring_peer,<b@h.3.0>,{hello,1,#{"
         "deliveries => running,format => 25,key => #Ref<",
-        ">,kind => beam,lineage => {0,unfounded,", ",pieces => true,records => ",
-        ",release => {0,10},setting => keep_all", ",supervisors => [],views => "})
+        ">,kind => beam,lineage => {0,unfounded,", ",records => ",
+        ",release => {0,11},setting => keep_all", ",supervisors => [],views => "})
     EXPECT_NE(text().find(part), std::string::npos) << text();
 }
 

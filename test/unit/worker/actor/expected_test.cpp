@@ -36,9 +36,20 @@ struct Bank : Actor<Bank, Purse> {
     co_return {};
   }
   Result<int> parse(const Term& term) const { return from_term<int>(term); }
+  std::expected<std::int64_t, Refusal> peek(int least) const {
+    if (state.cents < least) return std::unexpected(Refusal::overdrawn);
+    return state.cents;
+  }
+  Task<std::expected<void, Refusal>> cover(int least) {
+    co_return peek(least).transform([](std::int64_t) {});
+  }
+  Result<void> audit(bool passes) const {
+    if (!passes) return Error{"failed"};
+    return {};
+  }
   int attempts() const { return state.attempts; }
 };
-SR_HANDLERS(Bank, take, close, parse, attempts);
+SR_HANDLERS(Bank, take, close, parse, peek, cover, audit, attempts);
 
 struct Customer : Actor<Customer> {
   Task<Term> shop() {
@@ -59,6 +70,40 @@ TEST(AnExpected, IsTheReplyOfAHandlerOrACoroutine) {
   EXPECT_EQ(bank.call(T("close")), T("ok"));
   EXPECT_EQ(bank.call(T("{parse,1}")), T("{ok,1}"));
   EXPECT_EQ(bank.call(T("{parse,a}")), T("{error,<<\"expected an integer, got a\">>}"));
+}
+
+TEST(AStandardExpectedOrAResultOfVoid, IsAReplyToo) {
+  TestWorker<Bank> bank;
+  EXPECT_EQ(bank.call(T("{peek,1}")), T("{ok,10}"));
+  EXPECT_EQ(bank.call(T("{peek,11}")), T("{error,overdrawn}"));
+  EXPECT_EQ(bank.call(T("{cover,1}")), T("ok"));
+  EXPECT_EQ(bank.call(T("{cover,11}")), T("{error,overdrawn}"));
+  EXPECT_EQ(bank.call(T("{audit,true}")), T("ok"));
+  EXPECT_EQ(bank.call(T("{audit,false}")), T("{error,<<\"failed\">>}"));
+
+  using Standard = std::expected<int, Refusal>;
+  EXPECT_EQ(from_term<Standard>(T("{ok,1}"))->value(), 1);
+  EXPECT_EQ(from_term<Standard>(T("{error,overdrawn}"))->error(), Refusal::overdrawn);
+  EXPECT_TRUE(from_term<Result<void>>(T("ok"))->ok());
+}
+
+TEST(AnExpected, IsAStandardOneWithCheckedAccess) {
+  Expected<std::string> failed = Unexpected(Atom("gone"));
+  EXPECT_THROW((void)*failed, std::runtime_error);
+  EXPECT_THROW((void)failed->size(), std::runtime_error);
+  EXPECT_THROW((void)Expected<std::string>(failed).value(), std::runtime_error);
+  EXPECT_THROW(Expected<void>(Unexpected(Atom("gone"))).value(), std::runtime_error);
+
+  const Expected<int> two = 2;
+  const Expected<int> four = two.transform([](int n) { return 2 * n; });
+  EXPECT_THROW((void)four.error(), std::bad_variant_access);
+  EXPECT_TRUE(four == 4 && four != two && four == Expected<int>(4));
+  EXPECT_EQ(failed.value_or("none"), "none");
+
+  // A copy must not take the truth of the original for its value.
+  Expected<bool> no = false;
+  Expected<bool> copy = no;
+  EXPECT_FALSE(*Expected<bool>(no) || *copy || *(copy = no));
 }
 
 TEST(AnExpected, ReachesATypedCallerWhileAFailedRequestThrows) {

@@ -200,7 +200,11 @@ plan(Changes) -> supervisorring:plan(Changes).
 status() -> supervisorring:status().
 
 -spec bootstrap() -> ok | {error, Text :: binary()}.
-bootstrap() -> supervisorring:bootstrap().
+bootstrap() ->
+    case supervisorring:bootstrap() of
+        {error, Text} -> {error, unicode:characters_to_binary(Text)};
+        ok -> ok
+    end.
 
 -spec drain() -> ok | {error, term()}.
 drain() -> supervisorring:drain().

@@ -402,10 +402,11 @@ drain() ->
 drain(Options) ->
     supervisorring_member:operate(drain, Options).
 
--spec bootstrap() -> ok | {error, Text :: binary()}.
+-spec bootstrap() -> ok | {error, Text :: string()}.
 bootstrap() ->
     case cluster(bootstrap) of
-        {error, _} = Refused -> Refused;
+        %% The scripts of a release would print a binary as numbers.
+        {error, Text} -> {error, unicode:characters_to_list(Text)};
         _OkOrAlreadyFounded -> ok
     end.
 
@@ -515,7 +516,14 @@ store(Request) -> ask_own_member(store, Request).
 
 %% @private For `ringnode bootstrap', `displaced' and `remove' (cnode/api/admin/cluster_requests.h).
 -spec cluster(Request :: bootstrap | tuple()) -> ok | already_founded | boolean() | tuple().
-cluster(Request) -> ask_own_member(cluster, Request).
+cluster(bootstrap) ->
+    case supervisorring_member:is_here() of
+        true -> ask_own_member(cluster, bootstrap);
+        false -> {error, <<"this node is no member of a ring; wait until it has started its first "
+                           "supervisor, or ask a node that runs one">>}
+    end;
+cluster(Request) ->
+    ask_own_member(cluster, Request).
 
 %% @private For a client (supervisorring_affinity).
 -spec stay_in_cluster(Token :: term()) -> {ok, Token :: term()} | other_cluster | {error, term()}.

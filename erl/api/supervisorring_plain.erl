@@ -37,7 +37,7 @@ child_spec(Options) ->
 -spec start_link([option()]) -> {ok, pid()} | ignore | {error, term()}.
 start_link(Options) ->
     Name = name(Options),
-    supervisorring_connected:join(),
+    supervisorring_connected:join(Name),
     supervisorring:start_link({local, Name}, ?MODULE, Options).
 
 name(Options) when not is_list(Options) ->

@@ -17,7 +17,7 @@
 -export([check/0, path/0, origin/0, is_held/0, was_member/0, release/0]).
 -export([of_serverring/0, of_original/2]).
 
--type origin() :: chosen | default | in_release | temporary | {held, Directory :: binary()}.
+-type origin() :: chosen | default | temporary | {held, Directory :: binary()}.
 
 -spec check() -> ok | {error, {invalid_config, data_dir, term(), Expected :: binary()}}.
 check() ->
@@ -35,7 +35,7 @@ check() ->
 close_by(Path, chosen) ->
     lists:filter(fun has_files/1, [filename:join(Path, node()), named(Path)])
         ++ of_former_name(Path);
-close_by(_Path, Origin) when Origin =:= default; Origin =:= in_release ->
+close_by(_Path, default) ->
     [Dir || is_alive(), Dir <- last_used() ++ lists:flatmap(fun of_former_name/1, roots())];
 close_by(_Path, _Temporary) ->
     [].
@@ -152,8 +152,7 @@ of_original(Original, Default) ->
     application:get_env(Original, data_dir, Default).
 
 default() ->
-    {hd(own() ++ [named(root_for_new())]),
-     case supervisorring_environment:is_release() of true -> in_release; false -> default end}.
+    {hd(own() ++ [named(root_for_new())]), default}.
 
 roots() ->
     [filename:absname("data") | [filename:join(Root, "data") || Root <- env("RELEASE_ROOT")]].

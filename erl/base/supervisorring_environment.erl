@@ -11,16 +11,22 @@ kind() ->
     case test_run() =/= none orelse mix_env() of
         true -> development;
         dev -> development;
+        none -> case is_release() of true -> production; false -> unknown end;
         prod -> production;
-        _ -> case is_release() of true -> production; false -> unknown end
+        %% A project may run some of its tests in an environment of their own.
+        _ -> case has_test_runner() of true -> unknown; false -> production end
     end.
 
 -spec is_release() -> boolean().
 is_release() ->
     not is_mix() andalso (os:getenv("RELEASE_ROOT", "") =/= "" orelse code:get_mode() =:= embedded).
 
+%% A release may include the application `mix', which then runs without a project.
 -spec is_mix() -> boolean().
-is_mix() -> whereis('Elixir.Mix.ProjectStack') =/= undefined.
+is_mix() ->
+    whereis('Elixir.Mix.ProjectStack') =/= undefined
+        andalso (supervisorring_elixir:call('Elixir.Mix.Project', get, []) =/= nil
+                 orelse supervisorring_elixir:call('Elixir.Mix', 'installed?', [])).
 
 -spec mix_env() -> atom().
 mix_env() ->
@@ -41,9 +47,8 @@ test_run() ->
 %% Under Mix, an application may have started ExUnit without running any test.
 -spec own_test_run() -> string() | none.
 own_test_run() ->
-    Runners = ['Elixir.ExUnit.Server', eunit_server, ct_util_server],
     RunsTests = case mix_env() of
-                    none -> lists:any(fun(Name) -> is_pid(whereis(Name)) end, Runners);
+                    none -> has_test_runner();
                     Env -> Env =:= test
                 end,
 
@@ -52,6 +57,11 @@ own_test_run() ->
         true -> lists:concat([os:getpid(), "-", erlang:system_info(creation)]);
         false -> none
     end.
+
+-spec has_test_runner() -> boolean().
+has_test_runner() ->
+    lists:any(fun(Name) -> is_pid(whereis(Name)) end,
+              ['Elixir.ExUnit.Server', eunit_server, ct_util_server]).
 
 %% The modules `peer' and `slave' name the starting node in these arguments.
 -spec parent() -> [node()].

@@ -49,7 +49,7 @@ is_option({monitor_nodes, Kind}) -> is_atom(Kind);
 is_option(_Other) -> false.
 
 start(#{name := Sup} = Options) ->
-    supervisorring_connected:join(),
+    supervisorring_connected:join(Sup),
     Name = binary_to_atom(<<(atom_to_binary(Sup))/binary, ".DistributedSupervisor">>),
     case supervisor:start_link({local, Name}, ?MODULE, Options) of
         {error, {shutdown, {failed_to_start_child, _Child, Reason}}} -> {error, Reason};

@@ -45,7 +45,7 @@ Convergence::Change until_agreed(SimCluster& cluster) {
 }  // namespace
 
 Convergence measure_convergence(std::size_t members, std::uint64_t seed) {
-  SimCluster cluster({.seed = seed});
+  SimCluster cluster({.seed = seed, .partitions = PartitionPolicy::keep_all});
   cluster.network().set_delay(milliseconds(1));
   MembershipConfig::Sets sets;
   for (std::size_t i = 1; i < members; ++i) {

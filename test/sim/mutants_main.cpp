@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "cluster/crdt/mutation.h"
+#include "meeting.h"
 #include "recovery_search.h"
 #include "scenario.h"
 
@@ -184,6 +185,42 @@ bool caught(const RecoveryMutant& mutant, std::size_t depth) {
   return is_caught;
 }
 
+struct MeetingMutant {
+  Mutation mutation;
+  const char *name, *rule;
+  Meeting meeting;
+};
+using enum MeetingGroup::Past;
+const MeetingMutant kMeetingMutants[] = {
+    {Mutation::production_merges,
+     "meetings: bootstrapped ones merge",
+     "foreign",
+     {{bootstrapped, 1}, {bootstrapped, 1}}},
+    {Mutation::join_strangers,
+     "meetings: applications join",
+     "spread",
+     {{bootstrapped, 1}, {other_application, 2}}},
+    {Mutation::copies_found, "meetings: a copy serves", "waits", {{bootstrapped, 1}, {copied, 1}}},
+    {Mutation::serve_before_restore,
+     "meetings: callers come first",
+     "waits",
+     {{restored, 3}, {empty, 1}}},
+    {Mutation::age_alone,
+     "meetings: data yields to age",
+     "stays",
+     {{unused, 1}, {self_founded, 1}}},
+};
+
+bool caught(const MeetingMutant& mutant) {
+  current_mutation = mutant.mutation;
+  const std::string failure = judge_meeting(mutant.meeting).value_or("nothing");
+  current_mutation = Mutation::none;
+  const bool is_caught = failure.starts_with(mutant.rule) && !judge_meeting(mutant.meeting);
+  std::printf("%s: %s %s\n", mutant.name, is_caught ? "caught by" : "FAILED: the judge reports",
+              failure.c_str());
+  return is_caught;
+}
+
 }  // namespace
 
 int main(int count, char** arguments) {
@@ -200,5 +237,7 @@ int main(int count, char** arguments) {
     if (count > 2 && seeds == 0) mutant.steps = arguments[2];
     good = caught(mutant, count > 2 ? seeds : 0) && good;
   }
+  for (const MeetingMutant& mutant : kMeetingMutants)
+    if (std::string_view(mutant.name).contains(part)) good = caught(mutant) && good;
   return good ? 0 : 1;
 }

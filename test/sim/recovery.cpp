@@ -22,15 +22,11 @@ bool has_two_members(StepKind kind) { return kind >= StepKind::cut && kind <= St
 
 SimClusterOptions without_settings() {
   return {.children = 0,
-          .keeps_list = true,
           .journals = true,
           .registered = false,
-          .states_on_disk = true,
-          .sync = true,
           .passivate_after = std::chrono::milliseconds(500),
-          .has_files = true,
           .longest_write = std::chrono::milliseconds(10),
-          .is_unset = true};
+          .bootstraps = false};
 }
 
 bool reports_unserved_writes(const Term& status) {

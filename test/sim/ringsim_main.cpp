@@ -15,6 +15,7 @@
 //   ringsim --recoveries DEPTH [--samples N]
 //                                        all sequences of an operator's steps (recovery_search.h)
 //   ringsim --recovery STEPS             one of them
+//   ringsim --meetings all|PART          all meetings of two groups (meeting.h), or some
 //   ringsim --convergence N,N,... [--plot FILE]
 //                                        a table by cluster size (convergence.h)
 //
@@ -31,6 +32,7 @@
 
 #include "convergence.h"
 #include "forked.h"
+#include "meeting.h"
 #include "recovery_search.h"
 #include "scenario.h"
 #include "sim_membership.h"
@@ -44,7 +46,7 @@ struct Options {
   std::uint64_t seed = 1, seeds = 1;
   // From `nodes` to `most_nodes`, by the seed.
   int nodes = 0, most_nodes = 0, steps = 40, legacy = -1, beams = -1;
-  std::string kind, policy, plot;
+  std::string kind, policy, plot, meetings;
   std::vector<std::size_t> convergence;
   std::size_t jobs = 1;
   std::optional<std::uint64_t> kills, cut, loss;  // of --membership
@@ -82,7 +84,8 @@ std::string text(const char* format, Values... values) {
       "[--cpp-beside-beams] [--fresh] "
       "[--twice] "
       "[--jobs J] [--trace] [--membership [--kills K] [--cut C] [--loss L]] [--serverring] "
-      "[--recoveries DEPTH [--samples N]] [--recovery STEPS] [--convergence N,N,... [--plot "
+      "[--recoveries DEPTH [--samples N]] [--recovery STEPS] [--meetings all|PART] [--convergence "
+      "N,N,... [--plot "
       "FILE]]\n",
       stderr);
   std::exit(2);
@@ -116,6 +119,7 @@ Options read(int count, char** arguments) {
     else if (word == "--membership") options.membership = true;
     else if (word == "--serverring") options.serverring = true;
     else if (word == "--recoveries") options.recoveries = number();
+    else if (word == "--meetings") options.meetings = value();
     else if (word == "--samples") options.samples = number();
     else if (word == "--recovery") {
       options.recovery = read_recovery_steps(value());
@@ -499,6 +503,8 @@ int judge_recoveries(const Options& options) {
 int main(int count, char** arguments) {
   const Options options = read(count, arguments);
   if (!options.convergence.empty()) return print_convergence(options);
+  if (const std::string& part = options.meetings; !part.empty())
+    return search_meetings(part == "all" ? "" : part, options.jobs) ? 0 : 1;
   if (options.recoveries > 0 || options.recovery) return judge_recoveries(options);
   std::signal(SIGABRT, tell_abort);
   std::vector<std::uint64_t> seeds;

@@ -33,8 +33,9 @@ bool has_spare(const ScenarioOptions& options) {
 SimClusterOptions cluster_options(const ScenarioOptions& life) {
   SimClusterOptions options;
   options.seed = kFormingSeed;
-  options.partitions = life.quorum ? PartitionPolicy::quorum : PartitionPolicy::keep_all;
-  options.is_unset = life.is_unset;
+  if (!life.is_unset)
+    options.partitions = life.quorum ? PartitionPolicy::quorum : PartitionPolicy::keep_all;
+  options.bootstraps = false;
   options.strategy = life.strategy;
   // A C node calls the module's migrate/3 only if it has read its definition from a BEAM.
   if (life.beams > 0) options.definition_after = [] { return milliseconds(2); };

@@ -142,6 +142,8 @@ class Asker : public Process {
 }  // namespace
 
 SimCluster::SimCluster(SimClusterOptions options) : options_(options), net_(options.seed) {
+  if (!options_.partitions)
+    options_.keeps_list = options_.states_on_disk = options_.sync = options_.has_files = true;
   if (!options_.has_files) return;
   net_.write_views_by([this](const std::string& name, const std::string& file, Bytes content) {
     static_cast<SimViewFile*>(disk_of({name, StoredMap::views}))
@@ -259,9 +261,9 @@ CompositionConfig SimCluster::configure(const std::string& name,
                                         const std::vector<std::string>& join) {
   CompositionConfig composition;
   composition.ring.self = atom(name);
-  composition.ring.partitions = options_.is_unset ? PartitionPolicy::keep_all : options_.partitions;
-  composition.learns_policy = options_.is_unset;
-  composition.ground.is_development = !options_.is_unset;
+  composition.ring.partitions = options_.partitions.value_or(PartitionPolicy::keep_all);
+  composition.learns_policy = !options_.partitions;
+  composition.ground.is_development = options_.partitions.has_value();
   if (bootstrap_ == Bootstrap::manual) composition.options.bootstrap = "manual";
   composition.ring.seed = net_.random();
   composition.rings = rings_;
@@ -289,7 +291,7 @@ CompositionConfig SimCluster::configure(const std::string& name,
     composition.store_limits.edit_log_bytes = 0;
   }
   composition.syncs_specs = options_.list_sync.has_value() || options_.sync;
-  composition.options.sync = composition.syncs_specs && !options_.is_unset;
+  composition.options.sync = composition.syncs_specs && options_.partitions.has_value();
   composition.syncs_checkpoints = options_.sync;
   composition.options.cluster_size = static_cast<unsigned>(options_.cluster_size);
   composition.max_paused = options_.max_paused;
@@ -326,6 +328,12 @@ void SimCluster::start(const std::string& name, const std::vector<std::string>& 
   }
   net_.check_after_each_input(name, [&member] { return member.composition->check_invariants(); });
   net_.start(name);
+  bootstrap_once(name);
+}
+
+void SimCluster::bootstrap_once(const std::string& name) {
+  if (!options_.partitions && std::exchange(options_.bootstraps, false))
+    order(name, "cluster", {atom("bootstrap")}, [](ProcessContext&, const Term&) {});
 }
 
 void SimCluster::restart_spare(const std::string& name) {
@@ -335,20 +343,28 @@ void SimCluster::restart_spare(const std::string& name) {
   });
 }
 
-void SimCluster::start_beam(const std::string& name, const std::vector<std::string>& join) {
+void SimCluster::start_beam(const std::string& name, const std::vector<std::string>& join,
+                            const Application& application) {
   Member& member = add_member(name);
   member.is_beam = true;
   const Term init = specs()[1];
   const auto add_class = [home = member.counters](WorkerRegistry& registry) {
     registry.add("counter", [home] { return std::make_unique<Counter>(home); });
   };
+  const auto configure_beam = [this, name, join, application] {
+    CompositionConfig config = configure(name, join);
+    config.join_mode = application.join_mode;
+    config.ground.is_development |= application.is_in_development;
+    config.ground.language = NodeLanguage::elixir;
+    return config;
+  };
   make_beam(net_.add_node(name),
-            {atom(kSupervisor), atom("my_sup"), init[0], init[1], options_.migrates,
-             member.counters, [this, name, join] { return configure(name, join); },
-             [this, name] { left_data_.insert(name); },
+            {atom(application.supervisor), atom("my_sup"), init[0], init[1], options_.migrates,
+             member.counters, configure_beam, [this, name] { left_data_.insert(name); },
              [this, name] { for_disks_of(name, &SlowDisk::crash); },
              options_.beams_have_classes ? std::function(add_class) : nullptr});
   net_.start(name);
+  bootstrap_once(name);
 }
 
 void SimCluster::kill_program(const std::string& name, Duration down) {

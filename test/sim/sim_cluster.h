@@ -28,7 +28,9 @@ namespace supervisorring::sim {
 struct SimClusterOptions {
   std::uint64_t seed = 1;
   int children = 12;  // named and registered c1, c2, ...
-  PartitionPolicy partitions = PartitionPolicy::keep_all;
+  // Without this setting, members are in production, keep their list and their states in files, and
+  // sync them. That overrides `keeps_list`, `states_on_disk`, `sync` and `has_files`.
+  std::optional<PartitionPolicy> partitions = {};
   std::string strategy = "one_for_one";
   // If given, members read the supervisor from the node dev@h, which answers each question after
   // this time.
@@ -60,9 +62,8 @@ struct SimClusterOptions {
   bool has_large_states = false;  // see counter_state.h
   bool fetches_whole = false;     // A member that catches up gets each state whole, in one page.
   bool has_spare = false;         // C nodes also run a supervisor without children.
-  // Members are in production and have no setting, so `partitions` is what a bootstrap gives them.
-  bool is_unset = false;
-  bool has_conflict = true;         // The C++ counters merge their states.
+  bool bootstraps = true;         // Without `partitions`, the first member that starts is told to.
+  bool has_conflict = true;       // The C++ counters merge their states.
   bool beams_have_classes = false;  // Their servers on demand are C++ objects too.
 };
 
@@ -92,7 +93,16 @@ class SimCluster {
              const Starting& how = {true, false, {}, {}, false});
   // Starts a BEAM member (sim_beam.h). REQUIRES: `definition_after` and `keeps_list` are set, and
   // `registered` is not.
-  void start_beam(const std::string& name, const std::vector<std::string>& join);
+  void start_beam(const std::string& name, const std::vector<std::string>& join) {
+    start_beam(name, join, Application{});
+  }
+  struct Application {
+    std::string supervisor = kSupervisor;
+    JoinMode join_mode = JoinMode::listed;
+    bool is_in_development = false;
+  };
+  void start_beam(const std::string& name, const std::vector<std::string>& join,
+                  const Application&);
   // Kills the port program of a BEAM member. The next one starts after that time.
   void kill_program(const std::string& name, Duration down);
   // Starts a legacy member (sim_legacy.h), new or with its ring file. As an operator would,
@@ -103,8 +113,7 @@ class SimCluster {
   enum class Bootstrap : bool { by_itself, manual };
   void set_partitions(std::optional<PartitionPolicy> setting,
                       Bootstrap how = Bootstrap::by_itself) {
-    options_.partitions = setting.value_or(PartitionPolicy::quorum);
-    options_.is_unset = !setting;
+    options_.partitions = setting;
     bootstrap_ = how;
   }
   // Likewise. A release defines which static children there are, and one field of their specs.
@@ -238,6 +247,7 @@ class SimCluster {
 
   Term specs() const;
   SupervisorDefinition definition() const;
+  void bootstrap_once(const std::string& name);
   void start_source();
   void answer_definitions();
   Member& add_member(const std::string& name);

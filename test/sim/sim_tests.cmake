@@ -48,6 +48,7 @@ sr_ringsim(ringsim_bank_slice EVERY 3 ARGS --class bank --seed 1 --seeds 3)
 sr_ringsim(ringsim_durable EVERY 3 ARGS --class durable --seed 1 --seeds 30)
 sr_ringsim(ringsim_disasters EVERY 3 ARGS --class disasters --seed 1 --seeds 24)
 sr_ringsim(ringsim_recoveries EVERY 3 ARGS --recoveries 4 --samples 200)
+sr_ringsim(ringsim_meetings EVERY 3 ARGS --meetings all)
 sr_ringsim(ringsim_lasting EVERY 3 ARGS --class lasting --seed 1 --seeds 20)
 
 # The seed of these follows from the commit.
@@ -89,6 +90,9 @@ sr_ringsim(ringsim_lasting_50380 ALWAYS ARGS --class lasting --seed 50380)
 sr_ringsim(ringsim_lasting_61355 ALWAYS ARGS --class lasting --seed 61355)
 # A member that had replaced its damaged file reported a loss.
 sr_ringsim(ringsim_lasting_156 ALWAYS ARGS --class lasting --seed 156 --nodes 3)
+# A member on an old disk reported a loss, although it had lost its vote and vouched for nothing.
+sr_ringsim(ringsim_old_disk_without_a_vote ALWAYS
+  ARGS --seed 9801043 --nodes 5 --legacy 0 --beams 3 --steps 40 --class durable --policy unset)
 # A server without a state kept the messages of a record that came from a late member.
 sr_ringsim(ringsim_late_record ALWAYS ARGS --class durable --seed 810225)
 # A candidate whose setup read rows was refused if the holder had written meanwhile.
@@ -123,12 +127,13 @@ add_subdirectory(sim/fuzz)
 set(mutants_of_ring cluster/gossip/membership cluster/gossip/ring_records)
 set(mutants_of_others api/calls/call cluster/crdt/lww_set cluster/views/candidates
   cluster/views/electorate cluster/views/next_view cluster/views/views cluster/views/lineage
+  cluster/views/view_leader cluster/views/cluster_identity cluster/views/cluster_relations
   placement/handoff/source
   placement/manager/child_manager placement/manager/holders placement/watches/disk_witness
   storage/embedded/outbox storage/interface/spliced_state supervision/timers/clock_history
   supervision/timers/member_clocks cluster/views/links storage/embedded/catch_up
   storage/embedded/replica placement/manager/child_handoffs placement/membership/cluster_claims
-  placement/watches/read_lease)
+  placement/membership/connected_nodes placement/watches/read_lease)
 add_executable(ringsim_mutants)
 foreach(group mutants_of_ring mutants_of_others)
   list(TRANSFORM ${group} REPLACE ".+" "${PROJECT_SOURCE_DIR}/cnode/\\0.cpp")

@@ -5,7 +5,8 @@
 #include "cluster/member/nano_ring.h"
 #include "cluster/views/enum_atoms.h"
 #include "otp/term/answer.h"
-#include "placement/membership/policy_agreement.h"
+#include "placement/membership/view_driver.h"
+#include "placement/owners/supervisors.h"
 #include "storage/checkpoints/foreign_states.h"
 
 namespace supervisorring {
@@ -13,6 +14,8 @@ namespace supervisorring {
 namespace {
 
 constexpr std::array kDisplacedActions{"list", "swap", "drop"};
+// A client that uses more applications than this forgets the one that it has asked least lately.
+constexpr std::size_t kMaxApplicationsInToken = 16;
 
 // Instances whose state has been swapped are restarted in the next view.
 void answer_displaced(ProcessContext& context, ViewDriver& views, ForeignStates& states,
@@ -21,7 +24,7 @@ void answer_displaced(ProcessContext& context, ViewDriver& views, ForeignStates&
   std::optional<ChildKey> only;
   if (request[2].is_tuple(2)) only = {request[2][0], request[2][1]};
   else if (!request[2].is_atom("all")) throw BadTerm("expected all or a child");
-  if (!views.uses_voters()) return done(tuple(atom("ok"), Term(), atom("done")));
+  if (!views.identity().uses_voters()) return done(tuple(atom("ok"), Term(), atom("done")));
   states.displaced(context, action, only, std::string(request[3].bytes()),
                    [&views, action, done](ProcessContext& in, const Term& result) {
                      if (action == DisplacedAction::swap) views.renew(in);
@@ -44,27 +47,51 @@ bool may_follow(const Term& token, const ClusterClaim& own) {
   return own.lineage.supersedes(used.cluster, used.lineage, signs);
 }
 
-Term stay_in_cluster(const Term& token, ViewDriver& views, std::chrono::microseconds wall) {
-  const ClusterClaim own = views.claim();
-  if (own.cluster == ClusterId::none) return tuple(atom("ok"), token);
-  if (!may_follow(token, own)) return atom("other_cluster");
+SupervisorSet supervisors_of_ring(const Peers& peers, const Supervisors& own) {
+  SupervisorSet names;
+  for (const auto& [name, sup] : own) names.insert(sup->name);
+  for (const auto& [node, peer] : peers.connected)
+    if (peer.hello && peers.ring.is_up(node)) names.insert_range(peer.hello->supervisors);
+  return names;
+}
 
-  const SignsOfLife signs = views.signs_of_life();
-  return tuple(atom("ok"),
-               tuple(to_term(own), to_term(signs.voters), to_term(signs.removed),
-                     signs.serves_since ? integer(signs.serves_since->count()) : atom("none"),
-                     integer(wall / std::chrono::milliseconds(1))));
+Term stay_in_cluster(const Term& token, const ClusterClaims& claims, const SupervisorSet& names,
+                     std::chrono::microseconds wall) {
+  const ClusterClaim own = claims.own();
+  if (own.cluster == ClusterId::none) return tuple(atom("ok"), token);
+  // A member of release 0.10 gives out one entry without names.
+  if (!token.is_list() && !may_follow(token, own)) return atom("other_cluster");
+
+  const SignsOfLife signs = claims.signs_of_life();
+  std::vector<Term> entries{
+      tuple(to_term(names),
+            tuple(to_term(own), to_term(signs.voters), to_term(signs.removed),
+                  signs.serves_since ? integer(signs.serves_since->count()) : atom("none"),
+                  integer(wall / std::chrono::milliseconds(1))))};
+
+  const auto is_ours = [&](const Term& name) { return names.contains(name); };
+  for (const Term& entry : token.is_list() ? token.elements() : std::span<const Term>()) {
+    if (!entry.is_tuple(2)) throw BadTerm("expected {Supervisors, Cluster}");
+    const Term &its_names = entry[0], &used = entry[1];
+    // A ring without supervisors may be of any application.
+    const bool is_same_application =
+        names.empty() || its_names.is_nil() || std::ranges::any_of(its_names.elements(), is_ours);
+    if (is_same_application && !may_follow(used, own)) return atom("other_cluster");
+    if (!is_same_application && entries.size() < kMaxApplicationsInToken) entries.push_back(entry);
+  }
+  return tuple(atom("ok"), Term::list(std::move(entries)));
 }
 
 }  // namespace
 
-void define_cluster_requests(Node& node, ViewDriver& views, PolicyAgreement& policy,
-                             const NanoRing& ring, ForeignStates& states) {
+void define_cluster_requests(Node& node, ViewDriver& views, const Peers& peers,
+                             const Supervisors& supervisors, const NanoRing& ring,
+                             ForeignStates& states) {
   const auto answer = [&](ProcessContext& context, const std::vector<Term>& arguments,
                           const RpcDone& done) {
     const Term& request = arguments[0];
     if (request.is_atom("bootstrap")) {
-      const Result<bool> is_new = policy.bootstrap(context);
+      const Result<bool> is_new = views.bootstrap(context);
       if (!is_new) return done(error_answer(binary(is_new.error())));
       return done(atom(*is_new ? "ok" : "already_founded"));
     }
@@ -79,9 +106,10 @@ void define_cluster_requests(Node& node, ViewDriver& views, PolicyAgreement& pol
   node.define_function("supervisorring", "cluster", 1, answer, Callers::operators);
   node.define_function(
       "supervisorring", "stay_in_cluster", 1,
-      [&views](ProcessContext& context, const std::vector<Term>& arguments, const RpcDone& done) {
+      [&](ProcessContext& context, const std::vector<Term>& arguments, const RpcDone& done) {
         try {
-          done(stay_in_cluster(arguments[0], views, context.time().wall));
+          done(stay_in_cluster(arguments[0], views.claims(),
+                               supervisors_of_ring(peers, supervisors), context.time().wall));
         } catch (const BadTerm&) { done(RpcError{atom("error"), atom("badarg")}); }
       });
 }

@@ -153,7 +153,7 @@ Term other_partitions(const SupervisionState& state) {
     const PeerInfo* peer = state.peer(node);
     if (!peer || (!peer->hello && !peer->legacy)) continue;
     const Term policy = peer->hello ? peer->hello->partitions : atom("keep_all");
-    if (policy != atom(name_of(state.settings.partitions))) out.push_back(node);
+    if (policy != atom(name_of(state.identity.policy()))) out.push_back(node);
   }
   return Term::list(std::move(out));
 }
@@ -206,12 +206,13 @@ Term catching_up(const SupervisionState& state) {
 }  // namespace
 
 Term unrelated_cluster_term(const SupervisionState& state) {
-  NodeSet members = state.views.unrelated();
+  NodeSet members = state.views.claims().unrelated();
   if (members.empty()) return Term::nil();
 
-  const ClusterId own = state.views.claim().cluster;
-  const ClusterId other = state.views.cluster_of(*members.begin());
-  std::erase_if(members, [&](const Term& node) { return state.views.cluster_of(node) != other; });
+  const ClusterId own = state.views.claims().own().cluster;
+  const ClusterId other = state.views.claims().of(*members.begin()).cluster;
+  std::erase_if(members,
+                [&](const Term& node) { return state.views.claims().of(node).cluster != other; });
   return Term::map({{atom("members"), to_term(members)},
                     {atom("is_older"), Term::boolean(other < own)},
                     {atom("birth_ms"), integer(birth_of(other).count())},
@@ -254,24 +255,26 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
                    {atom("rate"), state.move_rate.limited() ? integer(*state.move_rate.a_second())
                                                             : atom("none")},
                    {atom("note"), Term::binary(state.draining.note())}})},
-       {atom("partitions"), atom(name_of(state.settings.partitions))},
+       {atom("partitions"), atom(name_of(state.identity.policy()))},
        {atom("partitions_setting"),
-        atom(name_of(state.settings.partitions_setting.value_or(state.settings.partitions)))},
+        atom(name_of(state.settings.partitions_setting.value_or(state.identity.policy())))},
        {atom("minority"), Term::boolean(state.ring.minority())},
        {atom("broken_links"), binary(state.links.note())},
        {atom("cut_off"), Term::list(state.ring.hidden())},
        {atom("other_partitions"), other_partitions(state)},
-       {atom("other_cluster"),
-        to_term(state.views.is_undecided() ? NodeSet() : state.views.foreign())},
+       {atom("other_cluster"), to_term(state.identity.state() == ClusterIdentity::State::undecided
+                                           ? NodeSet()
+                                           : state.views.claims().foreign())},
        {atom("guarantees"), atom(state.views.view()                ? "fenced"
                                  : state.views.has_older_members() ? "older"
                                                                    : "pending")},
        {atom("view"), to_term(state.views.view() ? state.views.view()->number : ViewNumber::none)},
-       {atom("voters"), to_term(state.views.voters().changing() ? state.views.voters().previous
-                                                                : state.views.voters().current)},
-       {atom("tie_breaker"), tie_breaker_of(state.views.voters())},
-       {atom("cluster"), binary(cluster_text(state.views.claim().cluster))},
-       {atom("awaits_vote"), Term::boolean(state.views.awaits_vote())},
+       {atom("voters"),
+        to_term(state.identity.voters().changing() ? state.identity.voters().previous
+                                                   : state.identity.voters().current)},
+       {atom("tie_breaker"), tie_breaker_of(state.identity.voters())},
+       {atom("cluster"), binary(cluster_text(state.views.claims().own().cluster))},
+       {atom("awaits_vote"), Term::boolean(state.views.majorities().awaits_vote())},
        {atom("displaced"), Term::boolean(state.merge.states().has_displaced())},
        {atom("unavailable"), binary(state.availability.why_not(context.time().now))},
        {atom("store"), atom(state.stores.database             ? "postgres"
@@ -362,7 +365,7 @@ std::vector<UnwrittenFile> unwritten_maps(const SupervisionState& state) {
   const auto& stall =
       database->session.stall() ? database->session.stall() : database->scans.stall();
   // Before the founding there is nothing to write, and `unavailable` has the remedy.
-  if (database->session.lacks_tables() && !state.settings.founds_itself()) return files;
+  if (database->session.lacks_tables() && !state.identity.may_found()) return files;
   if (const auto& outage = database->session.outage())
     files.push_back({"PostgreSQL", "PostgreSQL is not available: " + outage->why, outage->since});
   else if (stall) files.push_back({"PostgreSQL", stall->why, stall->since});

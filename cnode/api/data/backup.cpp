@@ -9,6 +9,7 @@
 #include "api/data/unowned_data.h"
 #include "api/rpc/answers.h"
 #include "cluster/gossip/ring_message.h"
+#include "cluster/views/remedies.h"
 #include "otp/term/answer.h"
 #include "storage/interface/record_pieces.h"
 #include "supervision/timers/dispatcher.h"
@@ -53,9 +54,9 @@ void open_while_held(ProcessContext& context, BackupSteps& steps, const RpcDone&
     steps.ask_all(in, BackupStep::release, hold, [](ProcessContext&, const Term&) {});
     done(answer);
   };
-  const auto opened = [&views, finish, view = views.promised(), began = context.time().now](
+  const auto opened = [&views, finish, view = views.core().promised(), began = context.time().now](
                           ProcessContext& in, const StoreResult& result) {
-    if (views.promised() != view) finish(in, try_again("the view keeps changing"));
+    if (views.core().promised() != view) finish(in, try_again("the view keeps changing"));
     else if (in.time().now - began >= kLongestHold) finish(in, try_again("the node lags behind"));
     else finish(in, snapshot_answer(result, "consistent"));
   };
@@ -106,15 +107,46 @@ BackupSteps::Done when_taken(const char* otherwise, const RpcDone& done) {
   };
 }
 
+// A node with states, or one that has heard of voters, has a cluster whose data the backup lacks.
+bool knows_of_no_cluster(const BackupParts& parts) {
+  const ClusterIdentity& identity = parts.identity;
+  if (parts.stores.database) return parts.stores.database->session.lacks_tables();
+
+  const ClusterIdentity::Facts& facts = identity.facts();
+  return identity.state() == ClusterIdentity::State::open && !facts.situation.has_states &&
+         (identity.uses_voters() || !facts.outlook.saves_without_voters);
+}
+
+void found_for_restore(ProcessContext& context, const BackupParts& parts, const RpcDone& done) {
+  if (!parts.ring.settled() && !parts.ring.minority())
+    return done(try_again("the node does not know its ring yet; check its join"));
+  // Without the bar, callers would come in as soon as a bootstrap has created the tables.
+  if (const auto& database = parts.stores.database;
+      database && database->session.identity().empty() && !database->session.lacks_tables())
+    return done(try_again("the node has not reached PostgreSQL yet"));
+
+  if (knows_of_no_cluster(parts)) {
+    const Result<bool> is_new = parts.views.bootstrap(context);
+    if (!is_new) return done(error_text(is_new.error()));
+    if (*is_new) parts.pause.bar_calls(context);
+  }
+
+  const bool is_ready = parts.pause.is_bar_stored() && !parts.identity.facts().is_ordered;
+  done(is_ready ? atom("ok") : try_again("the cluster is being founded"));
+}
+
 void begin_restore(ProcessContext& context, BackupSteps& steps, const RpcDone& done) {
-  if (Founder& founder = *steps.parts().settings.founder; founder.awaits_founding()) {
-    founder.want_founding(context);
-    const std::string why = founder.why_unfounded();
-    return done(founder.may_found() ? try_again(why) : error_text(why));
+  // The bar of a restore is for callers only.
+  ClusterIdentity& identity = steps.parts().identity;
+  if (!identity.may_save() && !identity.facts().situation.is_restoring) {
+    steps.parts().views.want_to_save(context);
+    const std::string why = why_waits(identity);
+    const bool is_final = !identity.may_found() || identity.facts().situation.is_beside_legacy;
+    return done(is_final ? error_text(why) : try_again(why));
   }
 
   // The cluster of the backup may still run, or come back.
-  steps.parts().views.keep_apart(context);
+  identity.keep_apart();
   steps.parts().pause.begin_restore(
       context, [&steps, done](ProcessContext& in, const StoreResult& set) {
         if (set)
@@ -140,7 +172,8 @@ void take_restore_step(ProcessContext& context, BackupSteps& steps, const Term& 
   const auto ask = [&](BackupStep step, const Term& argument, const char* otherwise) {
     steps.ask_all(context, step, argument, when_taken(otherwise, done));
   };
-  if (name.is_atom("view")) return done(ok_answer(to_term(steps.parts().views.promised())));
+  if (name.is_atom("view")) return done(ok_answer(to_term(steps.parts().views.core().promised())));
+  if (name.is_atom("found")) return found_for_restore(context, steps.parts(), done);
   if (name.is_atom("pause")) return begin_restore(context, steps, done);
   if (name.is_atom("start"))
     return ask(BackupStep::start, kNoArgument, " is still starting children");
@@ -164,8 +197,8 @@ void export_pieces(ProcessContext& context, const BackupParts& parts, const Term
         const auto [pieces, next, count, total] = fields_of<4>(page);
         if (!next.is_tagged("done", 2)) return then(in, page);
 
-        const Epoch epoch =
-            std::max(Epoch{argument_of(next).to_int64()}, first_epoch(parts.views.promised() + 1));
+        const Epoch epoch = std::max(Epoch{argument_of(next).to_int64()},
+                                     first_epoch(parts.views.core().promised() + 1));
         then(in, tuple(atom("ok"), pieces, tuple(atom("done"), to_term(epoch)), count, total));
       });
 }

@@ -6,6 +6,7 @@
 //   {export_pieces, _}             the same, with the pieces of storage/interface/record_pieces.h
 //   {snapshot, Supervisor, Id}     {ok, Cursor} for that state alone, for `ringnode export`
 //   {reserve, Epoch}               ok once all later epochs are above it, and until then `wait`
+//   {restore, found}               ok once there is a cluster. A new one serves from `resume` on
 //   {restore, pause | resume}      ok once all members have stopped or resumed their deliveries
 //   {restore, {stop_servers, Of}}  ok once they begin to stop. Of is [], [Sup] or [Sup, Id]
 //   {import, [Record], Overwrite}  {ok, Skipped} once the members have acknowledged the others
@@ -33,7 +34,6 @@
 #pragma once
 
 #include "cluster/gossip/ring_view.h"
-#include "cluster/member/settings.h"
 #include "otp/node/node.h"
 #include "placement/membership/view_driver.h"
 #include "storage/stores.h"
@@ -47,7 +47,7 @@ class UnownedData;
 
 struct BackupParts {
   const RingView& ring;
-  const MemberSettings& settings;
+  ClusterIdentity& identity;
   ViewDriver& views;
   Stores& stores;
   const Supervisors& supervisors;

@@ -119,8 +119,11 @@ void BackupSteps::enforce(ProcessContext& context) {
 
 bool BackupSteps::has_settled(ViewNumber after) const {
   const View* const view = parts_.views.view();
-  return view != nullptr && view->number > after && parts_.views.is_active() &&
-         std::ranges::none_of(parts_.supervisors,
+  if (view == nullptr || view->number <= after || !parts_.views.is_active()) return false;
+
+  // Behind the bar of the embedded store, a child has read no state, and waits for the restore.
+  if (parts_.pause.bars_calls() && !parts_.stores.database) return true;
+  return std::ranges::none_of(parts_.supervisors,
                               [](const auto& each) { return has_stale_instance(*each.second); });
 }
 

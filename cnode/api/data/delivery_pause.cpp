@@ -1,5 +1,6 @@
 #include "api/data/delivery_pause.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -15,7 +16,30 @@ constexpr Duration kPauseRecordArrives = std::chrono::seconds(5);
 bool DeliveryPause::is_set() const { return specs_.keeps(key_, name_); }
 
 bool DeliveryPause::bars_deliveries(Instant now) const {
-  return is_set() || !specs_.is_complete() || now < expected_until_;
+  return is_set() || !specs_.is_complete() || now < expected_until_ || bars_calls();
+}
+
+bool DeliveryPause::bars_calls() const {
+  const auto is_ours = [this](const Term& node) {
+    return ring_.is_member(node) && views_.kinship_of(node) != Kinship::foreign;
+  };
+  return bar_ == Bar::wanted || bar_ == Bar::writing || specs_.keeps(key_, founding_name_) ||
+         std::ranges::any_of(founders_, is_ours);
+}
+
+void DeliveryPause::bar_calls(ProcessContext& context) {
+  if (bar_ != Bar::none) return;
+  bar_ = Bar::wanted;
+  context.send(kPeerName, atom("$announce"));
+  store_bar(context);
+}
+
+void DeliveryPause::store_bar(ProcessContext& context) {
+  if (!specs_.is_complete()) return;
+  bar_ = Bar::writing;
+  write(context, founding_name_, [this](ProcessContext&, const StoreResult& result) {
+    bar_ = result ? Bar::stored : Bar::wanted;
+  });
 }
 
 void DeliveryPause::write(ProcessContext& context, const Term& name, const StoreAnswer& then) {
@@ -36,7 +60,12 @@ void DeliveryPause::set(ProcessContext& context, const StoreAnswer& then) {
 
 void DeliveryPause::clear(ProcessContext& context, const StoreAnswer& then) {
   if (!specs_.is_complete()) return then(context, StoreError::store_unavailable);
-  records_.erase(context, name_, disowning(then));
+  const StoreAnswer end_pause = [this, then](ProcessContext& in, const StoreResult& result) {
+    if (result) records_.erase(in, name_, disowning(then));
+    else then(in, result);
+  };
+  if (specs_.keeps(key_, founding_name_)) records_.erase(context, founding_name_, end_pause);
+  else end_pause(context, StoreResult::ok());
 }
 
 void DeliveryPause::begin_restore(ProcessContext& context, const StoreAnswer& then) {
@@ -51,16 +80,21 @@ void DeliveryPause::begin_restore(ProcessContext& context, const StoreAnswer& th
 
 void DeliveryPause::end_restore(ProcessContext& context, const StoreAnswer& then) {
   if (is_of_restore()) clear(context, then);
+  else if (specs_.keeps(key_, founding_name_)) records_.erase(context, founding_name_, then);
   else then(context, StoreResult::ok());
 }
 
 std::optional<Term::Pair> DeliveryPause::entry() const {
+  if (bar_ != Bar::none) return Term::Pair{atom(kDeliveriesEntry), atom("founding")};
   return Term::Pair{atom(kDeliveriesEntry), atom(is_set() ? "paused" : "running")};
 }
 
 Result<bool> DeliveryPause::on_hello(ProcessContext& context, const Term& node,
                                      const Term& entries) {
   const Term* const state = entries.find(kDeliveriesEntry);
+  if (state != nullptr && state->is_atom("founding")) founders_.insert(node);
+  else founders_.erase(node);
+
   if (state != nullptr && state->is_atom("paused") && !is_set() &&
       views_.kinship_of(node) != Kinship::foreign)
     expected_until_ = context.time().now + kPauseRecordArrives;
@@ -68,6 +102,13 @@ Result<bool> DeliveryPause::on_hello(ProcessContext& context, const Term& node,
 }
 
 void DeliveryPause::tick(ProcessContext& context) {
+  if (bar_ == Bar::wanted) store_bar(context);
+  // Any member may have erased the record.
+  if (bar_ == Bar::stored && !specs_.keeps(key_, founding_name_)) {
+    bar_ = Bar::none;
+    context.send(kPeerName, atom("$announce"));
+  }
+
   if (std::exchange(was_set_, is_set()) != is_set())
     context.log(LogLevel::notice, is_of_restore() ? "timers and messages are paused for a restore"
                                   : was_set_

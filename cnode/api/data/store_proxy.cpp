@@ -11,7 +11,7 @@ bool StoreProxy::ask(ProcessContext& context, const Term& supervisor, const char
                      const std::vector<Term>& arguments, const TermAnswer& then) const {
   const SupervisorState* const sup = supervisors.find(supervisor);
   if (sup == nullptr || stores.database || views.has_older_members()) return false;
-  const Term node = views.proxy(*sup);
+  const Term node = views.peers().proxy(*sup);
   if (node.is_nil()) return false;
   context.erpc(node, atom("supervisorring"), atom(function), arguments, kChangeTimeout,
                [then](ProcessContext& own, const CallResult& answer) {

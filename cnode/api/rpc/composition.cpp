@@ -12,6 +12,7 @@
 #include "api/data/stored_pages.h"
 #include "api/data/unowned_data.h"
 #include "api/data/unserved_data.h"
+#include "api/rpc/answers.h"
 #include "api/rpc/api.h"
 #include "api/rpc/public_forms.h"
 #include "cluster/member/nano_ring.h"
@@ -35,7 +36,7 @@ constexpr std::chrono::milliseconds kLongestLeave = std::chrono::hours(24);
 // The children that a restarted port program adopts must not stop before the views have spoken.
 MembershipConfig with_views(MembershipConfig ring, ViewDriver& views) {
   if (ring.resume) ring.majority = Majority::present;
-  ring.sharing = [&views](const Term& node) { return views.sharing_with(node); };
+  ring.sharing = [&views](const Term& node) { return views.claims().sharing_with(node); };
   return ring;
 }
 
@@ -62,6 +63,22 @@ CompositionConfig with_own_ring(CompositionConfig config) {
   auto& file = config.ring.ring_file;
   if (is_copy && file && !file->nodes.contains(config.ring.self)) file->nodes = {};
   return config;
+}
+
+ClusterIdentity identity_from(const CompositionConfig& config, const MemberSettings& settings) {
+  const CNodeOptions& options = config.options;
+  // A store in memory forgets its founding whenever all members stop.
+  const bool founds_itself = options.bootstrap.empty()
+                                 ? config.ground.is_development || options.store == "memory"
+                                 : options.bootstrap == "auto";
+  return {{.self = config.ring.self,
+           .ground = config.ground,
+           .founds_itself = founds_itself,
+           .has_database = settings.has_database,
+           .has_disk = config.has_files,
+           .directory = config.directory},
+          config.ring.partitions,
+          config.views.value_or(ViewRecord{})};
 }
 
 }  // namespace
@@ -115,20 +132,17 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
       unserved(config.store_record, supervision.state()->stores.database.get(),
                config.database.location) {
   supervision.state()->settings.options = config.options;
-  supervision.state()->settings.ground = config.ground;
+  supervision.state()->identity = identity_from(config, supervision.state()->settings);
   if (config.max_paused) supervision.state()->settings.max_paused = *config.max_paused;
   nano_ring.add_to(node);
   supervision.state()->leave.timeout = detail::saturated(config.options.leave_timeout);
   supervision.state()->weights.set_own(config.options.weight);
-  supervision.state()->settings.partitions = config.ring.partitions;
   supervision.state()->settings.partitions_setting =
       config.learns_policy ? std::nullopt : std::optional(config.ring.partitions);
   if (config.ring.ring_file && config.ring.ring_file->nodes.members().size() <= 1)
     supervision.state()->policy.note_lone_past();
   supervision.state()->connected.set_mode(config.join_mode);
   supervision.state()->settings.nano_ring = &nano_ring;
-  supervision.state()->views.set_record(config.views.value_or(ViewRecord{}), config.directory,
-                                        config.has_files);
   start_maps();
   if (config.has_files) watch_disk();
   supervision.state()->faults.set_build(config.build);
@@ -174,10 +188,10 @@ void Composition::Impl::watch_disk() {
   all.topics.push_back(&disk.emplace(config.ring.self, all.views, all.stores, options));
   if (all.settings.has_database) return;
   // A member with voters may learn that its ring still runs under `quorum`.
-  if (all.settings.uses_voters() || all.views.voters().exist())
+  if (all.identity.uses_voters() || all.identity.voters().exist())
     all.stores.records.note_set_aside(file_set_aside());
-  all.topics.push_back(&witness.emplace(all.views, all.stores, config.views.value_or(ViewRecord{}),
-                                        std::move(config.marks)));
+  all.topics.push_back(
+      &witness.emplace(all.identity, all.views, all.stores, std::move(config.marks)));
 }
 
 // A file that has been replaced by a complete one no longer counts.
@@ -288,14 +302,16 @@ void Composition::Impl::define_functions() {
   define_stored_pages(node, *scan, *unowned, proxy);
   define_resolve_id(node, all.faults, *unowned, all.resolver, proxy);
   define_encoded_requests(node);
-  all.topics.push_back(&pause.emplace(all.stores.children, all.faults, all.views));
+  all.topics.push_back(&pause.emplace(all.ring, all.stores.children, all.faults, all.views));
   all.dispatcher.set_bar([this](Instant now) { return pause->bars_deliveries(now); });
-  backup_steps.emplace(BackupParts{all.ring, all.settings, all.views, all.stores, all.supervisors,
+  all.views.set_restore_bar([this] { return pause->bars_calls(); });
+  backup_steps.emplace(BackupParts{all.ring, all.identity, all.views, all.stores, all.supervisors,
                                    all.dispatcher, *unowned, *pause});
   all.topics.push_back(&*backup_steps);
   backup_steps->on_restored([this](ProcessContext& context) { unserved.restored(context); });
   define_backup(node, *backup_steps);
-  define_cluster_requests(node, all.views, all.policy, nano_ring, all.merge.states());
+  define_cluster_requests(node, all.views, all.peers, all.supervisors, nano_ring,
+                          all.merge.states());
   define_public_forms(node);
   define_clear(node, all.settings, all.ring, all.views, all.connected, all.stores);
   node.define_function(
@@ -308,9 +324,12 @@ void Composition::Impl::define_functions() {
       },
       Callers::operators);
   node.define_function(
-      "supervisorring", "join_connected", 0,
-      [this](ProcessContext& context, std::vector<Term>, RpcDone done) {
-        done(supervision.state()->connected.join(context));
+      "supervisorring", "join_connected", 2,
+      [&all](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
+        const Term &supervisor = arguments.front(), &nodes = arguments.back();
+        if (!supervisor.is_atom() || !nodes.is_proper_list()) return done(bad_argument());
+        all.connected.seek(context, supervisor);
+        done(all.connected.awaited_among(nodes));
       },
       Callers::operators);
   node.define_function(
@@ -446,7 +465,8 @@ BrokenInvariant Composition::check_invariants() const {
     if (const auto broken = sup->manager ? sup->manager->check_invariants() : std::nullopt)
       return broken;
   }
-  return all.views.core() != nullptr ? all.views.core()->check_invariants() : std::nullopt;
+  if (const auto broken = all.identity.check_invariants()) return broken;
+  return all.views.core().check_invariants();
 }
 
 }  // namespace supervisorring

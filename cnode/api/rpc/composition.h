@@ -14,6 +14,7 @@
 #include "cluster/member/resources.h"
 #include "cluster/member/supervisor_definition.h"
 #include "cluster/views/disk_marks.h"
+#include "cluster/views/founding_ground.h"
 #include "cluster/views/view_record.h"
 #include "otp/node/node.h"
 #include "otp/util/shared_function.h"

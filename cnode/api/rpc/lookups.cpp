@@ -23,7 +23,8 @@ Term pid_in(const Term& children, const Term& id) {
 
 std::vector<Term> up_in_cluster(const LookupParts& parts) {
   std::vector<Term> up = parts.ring.up();
-  std::erase_if(up, [&](const Term& node) { return parts.views.foreign().contains(node); });
+  std::erase_if(up,
+                [&](const Term& node) { return parts.views.claims().foreign().contains(node); });
   return up;
 }
 

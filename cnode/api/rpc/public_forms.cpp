@@ -26,12 +26,16 @@ RpcFunction removing_child(const RpcFunction& at_host) {
   };
 }
 
-// Only the command tells an operator that the cluster has been founded before.
-RpcFunction bootstrapping(const RpcFunction& cluster) {
-  return [cluster](ProcessContext& context, const std::vector<Term>&, const RpcDone& done) {
-    cluster(context, {atom("bootstrap")}, [done](std::variant<Term, RpcError> result) {
+// Only the command tells an operator that the cluster has been founded before. The tools of an
+// Erlang release print a binary as numbers, so that module has a string.
+RpcFunction bootstrapping(const RpcFunction& cluster, std::string_view module) {
+  return [cluster, is_erlang = module == kErlangModule](
+             ProcessContext& context, const std::vector<Term>&, const RpcDone& done) {
+    cluster(context, {atom("bootstrap")}, [done, is_erlang](std::variant<Term, RpcError> result) {
       const Term* const answer = std::get_if<Term>(&result);
       if (answer != nullptr && answer->is_atom("already_founded")) result = atom("ok");
+      else if (answer != nullptr && answer->is_tagged("error", 2) && is_erlang)
+        result = tuple(atom("error"), Term::string((*answer)[1].bytes()));
       done(std::move(result));
     });
   };
@@ -49,7 +53,8 @@ void define_public_forms(Node& node) {
     node.define_function(module, "remove_child", 2,
                          removing_child(defined_function(node, "at_host", 3)));
     node.define_function(module, "bootstrap", 0,
-                         bootstrapping(defined_function(node, "cluster", 1)), Callers::operators);
+                         bootstrapping(defined_function(node, "cluster", 1), module),
+                         Callers::operators);
   }
 }
 

@@ -38,14 +38,19 @@ enum class Mutation {
   mutual_reliance,      // a corrupt copy is given up for another that is corrupt too
   any_source,           // a file that was set aside is replaced from a member that lacks its writes
   same_cluster,         // a view that overrules the voters keeps the cluster's id
-  merge_superseded,  // its id wins instead, and the members of the old one hand their states over
-  merge_unrelated,   // a cluster that was restored or copied merges like any other
-  join_either,       // a new member joins either of two clusters that stay apart
-  lost_disks_go_on,  // a ring goes on by itself after most voters have lost their disks
-  force_of_one,      // a force that names one voter overrules all
-  never_lives_on,    // a cluster that has served throughout is superseded
-  shared_gossip,     // clusters that stay apart exchange gossip
-  no_read_lease,     // a server answers from memory for as long as it runs
+  merge_superseded,   // its id wins instead, and the members of the old one hand their states over
+  merge_unrelated,    // a cluster that was restored or copied merges like any other
+  join_either,        // a new member joins either of two clusters that stay apart
+  lost_disks_go_on,   // a ring goes on by itself after most voters have lost their disks
+  force_of_one,       // a force that names one voter overrules all
+  never_lives_on,     // a cluster that has served throughout is superseded
+  shared_gossip,      // clusters that stay apart exchange gossip
+  no_read_lease,      // a server answers from memory for as long as it runs
+  production_merges,  // a cluster that was bootstrapped gets no lineage
+  age_alone,          // a cluster with data yields to an older one that is empty
+  copies_found,       // copies of the voters begin a cluster by themselves
+  serve_before_restore,  // a cluster that a restore has founded serves at once
+  join_strangers,        // a node without `join` joins those of another application
 };
 
 #ifdef SUPERVISORRING_MUTANTS

@@ -34,6 +34,7 @@ class ViewCandidates {
   void reconnected(const Term& node) { departed_.erase(node); }
 
   const NodeSet& nodes() const { return nodes_; }  // this member is always among them
+  const Term& leader() const { return *nodes_.begin(); }
   bool has_departed(const Term& node) const { return departed_.contains(node); }
   bool probing() const { return !unanswered_.empty(); }
 

@@ -2,7 +2,8 @@
 //
 // Whatever overrules the voters starts a cluster with a new id, and data never crosses between ids
 // by itself. So a cluster with a lineage merges with no other. It has one if it was bootstrapped or
-// restored, or has taken over from another cluster. docs/internals/formats.md has the format.
+// restored, has taken over from another cluster, or has had a member that may not found itself.
+// docs/internals/formats.md has the format.
 #pragma once
 
 #include <chrono>

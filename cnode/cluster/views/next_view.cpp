@@ -28,6 +28,14 @@ std::string advise_force(const NodeSet& lost, const NodeSet& members) {
   return std::string(". ") + kConditionOfForce + ", accept the loss with " + commands;
 }
 
+std::string why_copies_wait(const NodeSet& copies) {
+  return "the data directories of " + listing(copies) +
+         " are copies under new names, which have no vote. To join the cluster of the originals, "
+         "check join or your discovery. Only for a separate cluster, or if the originals are gone "
+         "for good, connect all copies and run ringnode bootstrap --name " +
+         std::string(copies.begin()->atom_name());
+}
+
 // Where rings have merged, the one with the most voters goes on.
 Voters latest_voters(const Promises& promises) {
   std::map<std::int64_t, Voters> rings;
@@ -167,6 +175,13 @@ Result<Succession> admit(Voters& voters, const Promises& promises, const ViewRul
     return Succession::continues;
   }
 
+  // The originals may be running, or may have gone on since they were copied.
+  const bool is_ordered = std::ranges::any_of(promises, [](const auto& each) {
+    return each.second.founding == Founding::ordered || !each.second.forced_out.empty();
+  });
+  if (!missing.copied.empty() && !is_ordered && !mutated(Mutation::copies_found))
+    return Error{why_copies_wait(missing.copied)};
+
   const bool has_original = std::ranges::any_of(promises, [&](const auto& each) {
     return each.second.voters.ring == voters.ring && !each.second.is_copy;
   });
@@ -204,10 +219,8 @@ Voters continued_voters(Voters voters, const Promises& promises, const ViewRules
 }
 
 Result<Voters> founded_voters(Founding founding, const Promises& promises, const ViewRules& rules) {
-  if (founding == Founding::manual && promises.contains(atom("nonode@nohost")))
-    return Error{"no cluster has been founded. For a new, empty one, set bootstrap: :auto"};
   if (founding == Founding::manual)
-    return Error{std::string("no cluster has been founded. ") + kCheckBeforeFounding +
+    return Error{std::string(kNotFounded) + ". " + kCheckBeforeFounding +
                  "Only for a new, empty cluster, run ringnode bootstrap"};
   if (founding == Founding::forbidden)
     return Error{std::string("no voter of this cluster is up; start the voters. ") +

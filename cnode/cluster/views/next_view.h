@@ -48,10 +48,12 @@ struct NextView {
 // Error: these members may not form a view. The text says what they wait for.
 Result<NextView> next_view(ViewNumber, const Promises&, const ViewRules&);
 
+inline constexpr const char* kNotFounded = "no cluster has been founded";
+
 // A bootstrap beside a cluster that a new build cannot reach would serve every id from scratch.
 inline constexpr const char* kCheckBeforeFounding =
-    "If other nodes should be running, check that this one has their cookie (RELEASE_COOKIE) and "
-    "their name before the @, which may both change with a build. ";
+    "If other nodes should be running, check join or your discovery, and that this one has their "
+    "cookie (RELEASE_COOKIE) and their name before the @, which may both change with a build. ";
 
 inline constexpr const char* kConditionOfForce =
     "Only if those machines or their disks are gone for good, and not merely out of reach";

@@ -47,13 +47,12 @@ bool takes_up_quorum(const PolicyFacts& facts) {
       (knows_ring_under_quorum(facts) || !another_runs(facts, kKeepAll)))
     return true;
   if (is_wished(facts, kKeepAll)) return false;
-  if (facts.legacy == LegacyMembers::up && !is_wished(facts, kQuorum)) return false;
+  // A minority would stop where the legacy libraries go on, and no view could give it voters.
+  if (facts.is_beside_legacy && !is_wished(facts, kQuorum)) return false;
   return facts.is_ordered_to_found || knows_ring_under_quorum(facts) || begins_founding(facts);
 }
 
 bool gives_up_quorum(const PolicyFacts& facts) {
-  // The voters are dissolved already, and a minority would stop where the legacy libraries go on.
-  if (facts.legacy == LegacyMembers::up && !is_wished(facts, kQuorum)) return true;
   if (!is_wished(facts, kKeepAll)) return false;
 
   const Voters& voters = facts.voters;
@@ -81,8 +80,7 @@ bool gives_up_quorum(const PolicyFacts& facts) {
 }  // namespace
 
 bool saves_without_voters(const PolicyFacts& facts) {
-  return is_wished(facts, kKeepAll) || facts.legacy != LegacyMembers::none ||
-         facts.follows_absent_beams;
+  return is_wished(facts, kKeepAll) || facts.follows_absent_beams;
 }
 
 bool has_founders(const PolicyFacts& facts) {

@@ -10,6 +10,7 @@
 //     guarantees.
 //   - A ring without states and settings is founded only by an operator, or by a member that may
 //     found itself.
+//   - No ring without settings is founded while a legacy member is up, and none loses its voters.
 #pragma once
 
 #include <map>
@@ -27,9 +28,6 @@ struct PolicyStance {
   bool shares_view = false;  // with the member that chooses
 };
 
-// Legacy members start children without a view, so no voters could fence them.
-enum class LegacyMembers : std::uint8_t { none, down, up };
-
 struct PolicyFacts {
   Term self;
   PolicyStance own;
@@ -38,7 +36,7 @@ struct PolicyFacts {
   std::size_t nodes = 1;                          // that may be running, up or not
   std::size_t cluster_size = 0;                   // as this member is set
   Voters voters;                                  // as this member has stored them
-  LegacyMembers legacy = LegacyMembers::none;
+  bool is_beside_legacy = false;                  // A legacy member is up.
   bool has_served = false;            // in this run, while the ring saved without voters
   bool follows_absent_beams = false;  // This C node's BEAMs are down, and had chosen `keep_all`.
 

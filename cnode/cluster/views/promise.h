@@ -15,7 +15,7 @@ enum class Founding : std::uint8_t {
   manual,     // it waits for an operator
   forbidden,  // it has heard of voters
   resumed,    // its cluster exists, and has run without voters
-  ordered,    // by an operator
+  ordered,    // by an operator. It also lets copies of the voters begin a cluster
 };
 
 struct Promise {

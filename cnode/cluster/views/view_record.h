@@ -24,7 +24,7 @@ std::chrono::milliseconds birth_of(ClusterId);
 enum class Origin : std::uint8_t {
   fresh,      // it has heard of none
   learner,    // it has joined a cluster that has voters, so it must not found one
-  dissolved,  // its cluster has run without voters, beside older members or under `keep_all`
+  dissolved,  // its cluster has run without voters, beside legacy members or under `keep_all`
 };
 
 struct ViewRecord {

@@ -14,7 +14,7 @@ enum class ExitStatus : int {
   removed = 7,         // this member was removed from the ring (del_node)
   workers = 8,         // a shared object with workers cannot be loaded
   no_answer = 9,       // ringnode status, leave: the node does not answer, or refuses the cookie
-  bad_input = 10,      // ringnode place: a line is no term; restore: the file is no whole backup
+  bad_input = 10,      // ringnode place: a line is no term; restore: a damaged file, or a conflict
   top_intensity = 11,  // supervisors ended here more often than --top-intensity allows
   // ringnode drain: refused as the ring is, or children still run there when the time is over
   not_drained = 12,

@@ -18,11 +18,6 @@ bool LegacyDetector::refresh(const Facts& facts, Instant now) {
     silent_since_.try_emplace(node, now);
     if (is_legacy(node, facts, now)) legacy.insert(node);
   }
-  // A member of ours that has only seemed to be a legacy one must not count after its end.
-  members_.insert(legacy.begin(), legacy.end());
-  std::erase_if(members_, [this](const Term& node) {
-    return said_hello_.contains(node) || !ring_.is_member(node);
-  });
 
   const bool has_changed = legacy.empty() != up_.empty();
   up_ = std::move(legacy);

@@ -34,8 +34,6 @@ class LegacyDetector {
   // Returns the legacy members that were up at the last refresh().
   const NodeSet& up() const { return up_; }
   bool any() const { return !up_.empty(); }
-  // Tells whether the ring has one that this member has seen, whether it is up or not.
-  bool is_any_member() const { return !members_.empty(); }
 
   void on_hello(const Term& node);
   // Returns true if any() has changed.
@@ -53,7 +51,7 @@ class LegacyDetector {
   const Peers& peers_;
   NodeSet said_hello_;
   std::unordered_map<Term, Instant> silent_since_;  // It has the up members without an incarnation.
-  NodeSet up_, members_;
+  NodeSet up_;
 };
 
 }  // namespace supervisorring

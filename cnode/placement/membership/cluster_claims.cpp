@@ -3,30 +3,37 @@
 #include <algorithm>
 
 #include "cluster/crdt/mutation.h"
+#include "cluster/member/nano_ring.h"
 
 namespace supervisorring {
 
-void ClusterClaims::start(Views& core) {
-  core_ = &core;
-  announced_ = claim();
+NodeSet removed_members(const MemberSettings& settings, const ClusterIdentity& identity) {
+  NodeSet removed;
+  const Membership* const gossip =
+      settings.nano_ring != nullptr ? settings.nano_ring->membership() : nullptr;
+  if (gossip == nullptr || !identity.uses_voters()) return removed;
+
+  for (const auto& [node, stamps] : gossip->node_set().entries())
+    if (!stamps.is_member()) removed.insert(node);
+  return removed;
 }
 
-ClusterClaim ClusterClaims::claim() const {
-  ClusterClaim own = core_ ? core_->claim() : ClusterClaim{};
-  if (is_yielding_ || is_undecided_) own.stage = ClusterClaim::Stage::yields;
-  own.has_rival = has_rival_;
-  own.is_empty = is_empty_ && own.cluster != ClusterId::none;
-  return own;
+// ---- this member's claim ---------------------------------------------------------------------
+
+ClusterClaim ClusterClaims::own() const {
+  ClusterClaim claim = identity_.claim();
+  claim.has_rival = has_rival_;
+  return claim;
 }
 
 bool ClusterClaims::has_new_parent() const {
-  const ViewRecord& record = core_->record();
+  const ViewRecord& record = identity_.record();
   return record.lineage.has_parent() && record.cluster != announced_.cluster;
 }
 
 bool ClusterClaims::announce(ProcessContext& context) {
   if (is_announced()) return false;
-  announced_ = claim();
+  announced_ = own();
   for (const Term& node : nodes()) send_to(context, node);
   return true;
 }
@@ -39,8 +46,16 @@ void ClusterClaims::send_to(ProcessContext& context, const Term& node) const {
   send_to_peer(context, node, tuple(atom("cluster"), to_term(announced_)));
 }
 
+SignsOfLife ClusterClaims::signs_of_life() const {
+  return {.voters = identity_.voters(),
+          .removed = removed_members(settings_, identity_),
+          .serves_since = service_age_.since()};
+}
+
+// ---- inputs ----------------------------------------------------------------------------------
+
 std::optional<Term::Pair> ClusterClaims::entry() const {
-  return Term::Pair{atom("lineage"), to_term(claim())};
+  return Term::Pair{atom("lineage"), to_term(own())};
 }
 
 Result<bool> ClusterClaims::on_hello(ProcessContext& /*context*/, const Term& node,
@@ -59,129 +74,142 @@ Result<bool> ClusterClaims::on_claim(const Term& node, const Term& term) {
 
 void ClusterClaims::forget(const Term& node) {
   claims_.erase(node);
-  met_.erase(node);
+  refused_.erase(node);
 }
 
-bool ClusterClaims::refuses_gossip(const Term& node) {
-  if (!claims_.contains(node) || !stays_apart(node, claims_.at(node))) return false;
-  met_.insert(node);
-  return !mutated(Mutation::shared_gossip);
+Sharing ClusterClaims::sharing_with(const Term& node) {
+  // While this cluster has a rival, it takes in no new member, which could belong to either.
+  const bool is_newcomer = has_rival_ && of(node).cluster == ClusterId::none;
+  if (claims_.contains(node) && (is_newcomer || stay_apart(identity_, node, of(node)))) {
+    refused_.insert(node);
+    if (!mutated(Mutation::shared_gossip)) return Sharing::never;
+  }
+
+  // Until its hello has come, the node may be of any cluster.
+  const PeerInfo* const peer = peers_.find(node);
+  const bool is_known = node == ring_.self() || (peer != nullptr && (peer->hello || peer->legacy));
+  return is_known || own().cluster == ClusterId::none ? Sharing::yes : Sharing::not_yet;
 }
 
-bool ClusterClaims::stays_apart(const Term& node, const ClusterClaim& theirs) const {
-  if (core_ == nullptr || legacy_.any()) return false;
-  const ClusterId own = core_->record().cluster;
-  return deters(theirs) || (has_rival_ && theirs.cluster == ClusterId::none) ||
-         (settings_.uses_voters() && own != ClusterId::none && theirs.cluster != ClusterId::none &&
-          theirs.cluster != own && !may_merge_with(node) && !is_about_to_follow(node, theirs));
-}
-
-void ClusterClaims::refresh(ProcessContext& context, const SharedFunction<NodeSet()>& removed) {
-  has_rival_ = has_rival_ && settings_.uses_voters();
-  is_undecided_ = std::ranges::any_of(claims_, [this](const auto& each) {
-    return deters(each.second) && (ring_.is_member(each.first) || met_.contains(each.first));
+void ClusterClaims::refresh(ProcessContext& context) {
+  const bool is_undecided = std::ranges::any_of(nodes(), [this](const Term& node) {
+    return is_deterred(identity_, of(node)) && (ring_.is_member(node) || refused_.contains(node));
   });
-  service_age_.observe(claim(), claims_, context.time().wall);
-  if (!settings_.uses_voters()) return;
-  if (!is_undecided_) pass_claims_to_core(removed);
+  identity_.set_undecided(is_undecided);
+  service_age_.observe(own(), claims_, context.time().wall);
+
+  // A member without voters has no cluster from which another could differ.
+  if (!identity_.uses_voters()) {
+    foreign_.clear();
+    has_rival_ = false;
+    return;
+  }
+  if (!is_undecided) pass_claims_to_identity();
 
   NodeSet foreign;
-  const ViewRecord& own = core_->record();
-  for (const auto& [node, theirs] : claims_) {
-    // Separate rings may share a network of Erlang nodes, and have nothing to do with each other.
-    const bool concerns = met_.contains(node) || own.lineage.overrules(theirs.cluster) ||
-                          theirs.lineage.overrules(own.cluster) ||
-                          (ring_.is_member(node) && ring_.is_up(node));
-    if (!concerns || kinship_of(node) != Kinship::foreign) continue;
+  for (const Term& node : nodes()) {
+    if (!concerns_this_ring(node) || kinship_of(node) != Kinship::foreign) continue;
     foreign.insert(node);
-    if (!foreign_.contains(node)) warn_of(context, node, theirs);
+    if (!foreign_.contains(node)) warn_of(context, node);
   }
   foreign_ = std::move(foreign);
   has_rival_ = !unrelated().empty();
 }
 
-void ClusterClaims::pass_claims_to_core(const SharedFunction<NodeSet()>& removed) {
-  if (const auto oldest = oldest_that_serves()) core_->meet(claims_.at(oldest->member));
+void ClusterClaims::pass_claims_to_identity() {
+  // A new member joins the first cluster that it is given, and the others would merge into this.
+  if (const auto oldest = oldest_that_serves()) identity_.meet(of(oldest->member));
   for (const auto& [node, theirs] : claims_)
-    if (ring_.is_member(node)) core_->meet(theirs);
+    if (ring_.is_member(node)) identity_.meet(theirs);
 
-  // A member of its own cluster may know that this has outlived the other.
-  const ClusterId own = core_->record().cluster;
-  for (const auto& [node, theirs] : claims_)
-    if (theirs.cluster == own) core_->meet(theirs.lineage, {});
-  for (const auto& [node, theirs] : claims_)
-    if (theirs.cluster != own && theirs.lineage.has_parent())
-      core_->meet(theirs.lineage, {core_->voters(), removed(), service_age_.since()});
+  // The members of its own cluster come first, since they may know that it has outlived another.
+  const ClusterId cluster = identity_.record().cluster;
+  for (const ClusterClaim& theirs : std::views::values(claims_))
+    if (theirs.cluster == cluster) identity_.meet(theirs.lineage, {});
+  for (const ClusterClaim& theirs : std::views::values(claims_))
+    if (theirs.cluster != cluster && theirs.lineage.has_parent())
+      identity_.meet(theirs.lineage, signs_of_life());
 }
 
-// A member with voters and no cluster is in the middle of a founding, so it has chosen.
-bool ClusterClaims::deters(const ClusterClaim& theirs) const {
-  return theirs.has_rival && core_ != nullptr && core_->record().cluster == ClusterId::none &&
-         !core_->voters().exist() && !mutated(Mutation::join_either);
+// The rings of several applications may share a network of Erlang nodes.
+bool ClusterClaims::concerns_this_ring(const Term& node) const {
+  const ViewRecord& record = identity_.record();
+  return (ring_.is_member(node) && ring_.is_up(node)) || refused_.contains(node) ||
+         record.lineage.overrules(of(node).cluster) || of(node).lineage.overrules(record.cluster);
 }
 
-// A member that yields, or is undecided, is on its way into one of the clusters.
-NodeSet ClusterClaims::unrelated() const {
-  NodeSet nodes;
-  if (is_yielding_ || is_undecided_) return nodes;
+void ClusterClaims::warn_of(ProcessContext& context, const Term& node) const {
+  using enum ClusterIdentity::State;
+  const ClusterClaim& theirs = of(node);
+  const Lineage& lineage = identity_.record().lineage;
+  // The member that goes over to the other cluster, or gives way to it, logs that itself.
+  const bool is_passing = cluster_to_join() || identity_.state() == superseded ||
+                          identity_.state() == undecided || theirs.cluster == ClusterId::none ||
+                          lineage.overrules(theirs.cluster) || lineage.parent == theirs.cluster;
+  if (is_passing) return;
 
-  for (const auto& [node, theirs] : claims_)
-    if (foreign_.contains(node) && theirs.stage != ClusterClaim::Stage::yields &&
-        !may_merge_with(node))
-      nodes.insert(node);
-  return nodes;
-}
-
-// Its own side tells of a younger cluster that merges, and ClusterMerge of one that is joined.
-void ClusterClaims::warn_of(ProcessContext& context, const Term& node,
-                            const ClusterClaim& theirs) const {
-  const Lineage& lineage = core_->record().lineage;
-  if (older_cluster() || core_->is_superseded() || lineage.overrules(theirs.cluster) ||
-      lineage.parent == theirs.cluster || is_undecided_ || theirs.cluster == ClusterId::none)
-    return;
-
-  if (!may_merge_with(node))
+  const std::string name = to_text(node, 100);
+  if (!may_merge(identity_, theirs))
+    context.log(LogLevel::warning, name +
+                                       " belongs to another cluster. The two share no data, "
+                                       "since only clusters that found themselves merge");
+  else if (theirs.cluster < own().cluster && !theirs.is_empty)
     context.log(LogLevel::warning,
-                to_text(node, 100) +
-                    " belongs to another cluster. The two share no data, since one of them was "
-                    "bootstrapped, recovered or restored");
-  else if (theirs.cluster < claim().cluster)
-    context.log(LogLevel::warning,
-                to_text(node, 100) +
-                    " belongs to another cluster, which is older and has no "
-                    "quorum. Its states will prevail if it gets one. They are not served "
-                    "until then. If they are obsolete, stop that node");
+                name +
+                    " belongs to another cluster, which is older and has no quorum. Its states "
+                    "will prevail if it gets one. They are not served until then. If they are "
+                    "obsolete, stop that node");
 }
 
-bool ClusterClaims::may_merge_with(const Term& node) const {
-  if (mutated(Mutation::merge_superseded) || mutated(Mutation::merge_unrelated)) return true;
+// ---- one node --------------------------------------------------------------------------------
+
+const ClusterClaim& ClusterClaims::of(const Term& node) const {
+  static const ClusterClaim kNoClaim;
   const auto found = claims_.find(node);
-  return !core_->record().lineage.exists() &&
-         (found == claims_.end() || !found->second.lineage.exists());
+  return found == claims_.end() ? kNoClaim : found->second;
 }
 
-// The members of a cluster's first view get its id one after the other.
-bool ClusterClaims::is_about_to_follow(const Term& node, const ClusterClaim& theirs) const {
-  const Lineage& lineage = core_->record().lineage;
-  return theirs.cluster == lineage.parent && lineage.heirs.contains(node) &&
-         core_->promised() == lineage.first_view && core_->phase() != Views::Phase::active;
-}
-
-// Beside a legacy member there are no views, so nobody is kept apart.
 Kinship ClusterClaims::kinship_of(const Term& node) const {
-  if (node == ring_.self()) return Kinship::same;
-  if (is_yielding_ || is_undecided_) return Kinship::foreign;
-  const auto found = claims_.find(node);
-  if (found == claims_.end()) return Kinship::same;
+  return node == ring_.self() ? Kinship::same : kinship_with(identity_, node, of(node));
+}
 
-  const ClusterClaim& theirs = found->second;
-  if (theirs.stage == ClusterClaim::Stage::yields || deters(theirs)) return Kinship::foreign;
-  const ClusterId own = core_ ? core_->record().cluster : ClusterId::none;
-  if (!settings_.uses_voters() || theirs.cluster == ClusterId::none || theirs.cluster == own ||
-      legacy_.any())
-    return Kinship::same;
-  if (own == ClusterId::none) return Kinship::undecided;
-  return is_about_to_follow(node, theirs) ? Kinship::same : Kinship::foreign;
+bool ClusterClaims::stays_apart(const Term& node) const {
+  return foreign_.contains(node) && !may_merge(identity_, of(node));
+}
+
+bool ClusterClaims::is_serving_sibling(const Term& node) const {
+  return of(node).stage == ClusterClaim::Stage::serves &&
+         of(node).cluster == identity_.record().cluster;
+}
+
+// ---- all nodes -------------------------------------------------------------------------------
+
+NodeSet ClusterClaims::unrelated() const {
+  using enum ClusterClaim::Stage;
+  NodeSet members;
+  if (foreign_.empty() || own().stage == yields) return members;
+
+  for (const auto& [node, theirs] : claims_)
+    if (stays_apart(node) && theirs.stage != yields) members.insert(node);
+  return members;
+}
+
+bool ClusterClaims::knows_other_cluster() const {
+  return std::ranges::any_of(
+      nodes(), [this](const Term& node) { return kinship_of(node) == Kinship::foreign; });
+}
+
+bool ClusterClaims::knows_voter() const {
+  using enum ClusterClaim::Stage;
+  const ClusterId cluster = own().cluster;
+  return std::ranges::any_of(std::views::values(claims_), [cluster](const ClusterClaim& theirs) {
+    return theirs.cluster == cluster && (theirs.stage == has_voters || theirs.stage == serves);
+  });
+}
+
+bool ClusterClaims::has_serving_sibling() const {
+  return std::ranges::any_of(ring_.up(),
+                             [this](const Term& node) { return is_serving_sibling(node); });
 }
 
 std::optional<ClusterClaims::OtherCluster> ClusterClaims::oldest_that_serves() const {
@@ -193,61 +221,36 @@ std::optional<ClusterClaims::OtherCluster> ClusterClaims::oldest_that_serves() c
   return oldest;
 }
 
-// A younger member may have learnt of this one first, and yield before it counts as up here.
-bool ClusterClaims::expects_states() const {
-  using enum ClusterClaim::Stage;
-  const ClusterClaim own = claim();
-  return std::ranges::any_of(claims_, [&](const auto& each) {
-    const auto& [node, theirs] = each;
-    if (own.cluster == ClusterId::none || theirs.cluster <= own.cluster || !may_merge_with(node))
-      return false;
-    return theirs.stage == yields || (own.stage == serves && foreign_.contains(node));
-  });
-}
+std::optional<ClusterClaims::OtherCluster> ClusterClaims::cluster_to_join() const {
+  if (identity_.facts().situation.is_beside_legacy || !ring_.is_up(ring_.self()))
+    return std::nullopt;
 
-bool ClusterClaims::knows_other_cluster() const {
-  return std::ranges::any_of(
-      nodes(), [this](const Term& node) { return kinship_of(node) == Kinship::foreign; });
-}
+  const auto has_data_of_ours = [this](const ClusterClaim& theirs) {
+    return theirs.cluster == identity_.record().cluster && !theirs.is_empty;
+  };
+  const SiblingHasData sibling{std::ranges::any_of(std::views::values(claims_), has_data_of_ours)};
 
-bool ClusterClaims::knows_voter() const {
-  using enum ClusterClaim::Stage;
-  return std::ranges::any_of(std::views::values(claims_), [own = claim()](const auto& theirs) {
-    return theirs.cluster == own.cluster && (theirs.stage == has_voters || theirs.stage == serves);
-  });
-}
-
-bool ClusterClaims::is_serving_sibling(const Term& node) const {
-  const auto found = claims_.find(node);
-  return found != claims_.end() && found->second.cluster == core_->record().cluster &&
-         found->second.stage == ClusterClaim::Stage::serves;
-}
-
-bool ClusterClaims::has_serving_sibling() const {
-  return std::ranges::any_of(ring_.up(),
-                             [this](const Term& node) { return is_serving_sibling(node); });
-}
-
-std::optional<ClusterClaims::OtherCluster> ClusterClaims::older_cluster() const {
-  if (!settings_.uses_voters() || legacy_.any() || !ring_.is_up(ring_.self())) return std::nullopt;
   std::optional<OtherCluster> oldest;
-  for (const auto& [node, theirs] : claims_)
-    if (yields_to(node, theirs) && (!oldest || theirs.cluster < oldest->cluster))
+  for (const auto& [node, theirs] : claims_) {
+    const bool has_met = ring_.is_up(node) || refused_.contains(node);
+    if (has_met && has_to_join(identity_, theirs, sibling) &&
+        (!oldest || theirs.cluster < oldest->cluster))
       oldest = {theirs.cluster, node};
+  }
   return oldest;
 }
 
-bool ClusterClaims::yields_to(const Term& node, const ClusterClaim& theirs) const {
-  const ViewRecord& own = core_->record();
-  if (theirs.stage != ClusterClaim::Stage::serves || !(ring_.is_up(node) || met_.contains(node)) ||
-      own.cluster == ClusterId::none || theirs.cluster == own.cluster)
-    return false;
-  if (may_merge_with(node)) return theirs.cluster < own.cluster;
+// A younger member may have learnt of this one first, and yield before it counts as up here.
+bool ClusterClaims::expects_states() const {
+  using enum ClusterClaim::Stage;
+  const ClusterClaim ours = own();
+  if (ours.cluster == ClusterId::none) return false;
 
-  // A member that has not been active may only lack a copy of its cluster's data.
-  if (!is_empty_ || !core_->has_been_active() || own.lineage.has_parent()) return false;
-  // Two empty clusters must not join each other.
-  return theirs.cluster < own.cluster || (!own.lineage.exists() && !theirs.is_empty);
+  return std::ranges::any_of(claims_, [&](const auto& each) {
+    const auto& [node, theirs] = each;
+    if (theirs.cluster <= ours.cluster || !may_merge(identity_, theirs)) return false;
+    return theirs.stage == yields || (ours.stage == serves && foreign_.contains(node));
+  });
 }
 
 }  // namespace supervisorring

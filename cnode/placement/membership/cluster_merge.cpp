@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include "placement/owners/supervisors.h"
 #include "storage/checkpoints/whole_version.h"
+#include "supervisorring/exit_status.h"
 
 namespace supervisorring {
 
@@ -79,7 +81,7 @@ void ClusterMerge::follow_intake(Instant now) {
 bool ClusterMerge::awaits_state_of(const ChildKey& child, Instant now) {
   if (!views_.claims().knows_other_cluster()) return false;
   // This member yields at its next tick, and the older cluster may have the state.
-  if (phase_ == Phase::apart && views_.claims().older_cluster()) return true;
+  if (phase_ == Phase::apart && views_.claims().cluster_to_join()) return true;
 
   follow_intake(now);
   return intake_ && now - intake_->since < kLongestIntake &&
@@ -103,11 +105,11 @@ void ClusterMerge::tick(ProcessContext& context) {
   follow_intake(now);
 
   if (phase_ == Phase::erases) return;
-  if (views_.is_superseded()) return give_way(context);
-  const auto older = views_.claims().older_cluster();
+  if (identity_.state() == ClusterIdentity::State::superseded) return give_way(context);
+  const auto older = views_.claims().cluster_to_join();
   if (!older) {
     rows_.lend({});
-    if (std::exchange(phase_, Phase::apart) != Phase::apart) views_.set_yielding(context, false);
+    if (std::exchange(phase_, Phase::apart) != Phase::apart) set_yielding(context, false);
     return;
   }
   if (phase_ == Phase::apart || older->cluster != older_) return begin_yielding(context, *older);
@@ -121,22 +123,42 @@ void ClusterMerge::tick(ProcessContext& context) {
   offer(context);
 }
 
-// The next port program would adopt the children that still run, with their obsolete states.
+void ClusterMerge::set_yielding(ProcessContext& context, bool yields) {
+  identity_.set_yielding(yields);
+  if (!yields) context.send(kPeerName, atom("$announce"));
+  views_.refresh(context);
+}
+
+void ClusterMerge::become_learner_of(ProcessContext& context, ClusterId cluster) {
+  identity_.become_learner_of(cluster);
+  settings_.host->unkeep(kept_view_key());
+  views_.refresh(context);
+  views_.tell_everybody(context);
+}
+
 void ClusterMerge::give_way(ProcessContext& context) {
   phase_ = Phase::apart;
-  if (views_.holds_children() || !views_.file().is_lineage_stored()) return;
-  // A former voter with an empty list still remembers the children that it has deleted.
-  if (!views_.is_empty() || views_.voters().exist()) return views_.restart_empty(context);
+  // The next port program would adopt the children that still run, with their obsolete states.
+  if (supervisors_.hold_children() || !views_.disk().file.is_lineage_stored()) return;
 
-  views_.become_learner_of(context, views_.core()->record().lineage.cluster);
-  views_.set_yielding(context, false);
+  // A former voter with an empty list still remembers the children that it has deleted.
+  if (identity_.facts().situation.is_empty && !identity_.voters().exist()) {
+    become_learner_of(context, identity_.record().lineage.cluster);
+    return set_yielding(context, false);
+  }
+
+  settings_.host->unkeep(kept_view_key());
+  const bool is_beam = settings_.host->kind() == MemberKind::beam;
+  context.halt(is_beam ? kRestartsEmpty : to_int(ExitStatus::data_dir),
+               "the cluster has been recovered without this member: the next start sets its data "
+               "aside");
 }
 
 void ClusterMerge::begin_yielding(ProcessContext& context,
                                   const ClusterClaims::OtherCluster& older) {
   older_ = older.cluster;
   const store::Header& header = records_.replica().header();
-  if (header.clock.empty() && header.records == 0) return views_.become_learner_of(context, older_);
+  if (header.clock.empty() && header.records == 0) return become_learner_of(context, older_);
 
   context.log(LogLevel::warning,
               to_text(older.member, 100) +
@@ -146,7 +168,7 @@ void ClusterMerge::begin_yielding(ProcessContext& context,
   yielded_at_ = context.time().now;
   from_ = {};
   has_damage_ = false;
-  views_.set_yielding(context, true);
+  set_yielding(context, true);
   if (header.copy_state == store::CopyState::partial) begin_erasing(context);
 }
 
@@ -154,7 +176,7 @@ void ClusterMerge::begin_yielding(ProcessContext& context,
 void ClusterMerge::offer(ProcessContext& context) {
   offered_at_ = context.time().now;
   offer_ = context.make_ref();
-  const auto older = views_.claims().older_cluster();
+  const auto older = views_.claims().cluster_to_join();
   if (!older || older->cluster != older_) return;
   auto page = states_.read_page(from_);
   if (!page) return context.log(LogLevel::error, "cannot hand over the states: " + page.error());
@@ -168,7 +190,7 @@ void ClusterMerge::offer(ProcessContext& context) {
   next_ = page->is_last ? std::nullopt : std::optional(page->next);
   if (page->is_last && !has_damage_) page->clock = records_.replica().clock();
   tell(context, older->member,
-       tuple(atom("foreign_states"), offer_, id_term(views_.claim().cluster),
+       tuple(atom("foreign_states"), offer_, id_term(views_.claims().own().cluster),
              binary(store::encode(std::move(*page)))));
 }
 
@@ -182,11 +204,11 @@ void ClusterMerge::handle_taken(ProcessContext& context) {
 // left. So a restart at any point finds it in one of the two.
 void ClusterMerge::begin_erasing(ProcessContext& context) {
   phase_ = Phase::erases;
-  views_.become_learner_of(context, views_.claim().cluster);
+  become_learner_of(context, views_.claims().own().cluster);
   records_.erase_all(context, [this](ProcessContext& later) {
     phase_ = Phase::apart;
-    views_.become_learner_of(later, older_);
-    views_.set_yielding(later, false);
+    become_learner_of(later, older_);
+    set_yielding(later, false);
   });
 }
 
@@ -197,9 +219,9 @@ Result<bool> ClusterMerge::handle_offer(ProcessContext& context, const Term& nod
   if (page == nullptr || !body[2].is_int64())
     return Error{"from " + to_text(node, 100) + ": expected a page of states"};
   const ClusterId theirs{body[2].to_int64()};
-  const ClusterClaim own = views_.claim();
+  const ClusterClaim own = views_.claims().own();
   if (own.stage != ClusterClaim::Stage::serves || own.cluster >= theirs ||
-      !views_.claims().may_merge_with(node))
+      !may_merge(identity_, views_.claims().of(node)))
     return true;
   const Term receipt = tuple(atom("foreign_states_taken"), body[1]);
   const bool is_last = page->is_last;

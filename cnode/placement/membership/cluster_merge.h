@@ -3,8 +3,8 @@
 //   apart -> yields -> offers -> erases -> apart, as a learner of the older cluster
 //
 // Invariants:
-//   - A member yields only to a cluster that is older and serves. If none serves any more while it
-//     offers, it goes on in its own.
+//   - A member yields only to a cluster that serves, as cluster/views/cluster_relations.h says. If
+//     none serves any more while it offers, it goes on in its own.
 //   - Once it yields, it holds no child and shares its records with nobody. It offers them when the
 //     other members of its cluster have stopped serving too.
 //   - Once they have met, neither cluster starts a child whose state the other may have.
@@ -65,8 +65,16 @@ class ForeignRows {
 
 class ClusterMerge final : public PeerTopic {
  public:
-  ClusterMerge(ViewDriver& views, ReplicaDriver& records, Store& store, const PostBox& peer_box)
-      : views_(views), records_(records), peer_box_(peer_box), states_(records, store, views) {}
+  ClusterMerge(const MemberSettings& settings, const Supervisors& supervisors,
+               ClusterIdentity& identity, ViewDriver& views, ReplicaDriver& records, Store& store,
+               const PostBox& peer_box)
+      : settings_(settings),
+        supervisors_(supervisors),
+        identity_(identity),
+        views_(views),
+        records_(records),
+        peer_box_(peer_box),
+        states_(records, store, views) {}
 
   ForeignStates& states() { return states_; }
   const ForeignStates& states() const { return states_; }
@@ -91,6 +99,8 @@ class ClusterMerge final : public PeerTopic {
   };
 
   void follow_intake(Instant now);
+  void set_yielding(ProcessContext&, bool yields);
+  void become_learner_of(ProcessContext&, ClusterId);
   void give_way(ProcessContext&);
   void begin_yielding(ProcessContext&, const ClusterClaims::OtherCluster&);
   void offer(ProcessContext&);
@@ -99,6 +109,9 @@ class ClusterMerge final : public PeerTopic {
   Result<bool> handle_offer(ProcessContext&, const Term& node, const Term& body);
   void tell(ProcessContext&, const Term& node, const Term& body) const;
 
+  const MemberSettings& settings_;
+  const Supervisors& supervisors_;
+  ClusterIdentity& identity_;
   ViewDriver& views_;
   ReplicaDriver& records_;
   const PostBox& peer_box_;

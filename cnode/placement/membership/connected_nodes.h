@@ -2,7 +2,8 @@
 // program and are no members of its ring.
 //
 // With `join: :connected` they are its join targets, as if a name server had listed them
-// (Membership::looked_up). Otherwise it only warns of those that run one of its supervisors.
+// (Membership::looked_up). A BEAM without `join` takes only those that share a supervisor with it,
+// since the others belong to another application. Any other member only warns of those.
 //
 // Hidden members are no join targets. A node that joins by a list stores the names of the other
 // members for its next start.
@@ -35,7 +36,8 @@ inline constexpr Duration kStrangerStays = std::chrono::seconds(5);
 enum class JoinMode : std::uint8_t {
   listed,
   connected,
-  hidden,  // as `listed`, and connected nodes leave it alone
+  sharing,  // as `connected`, but only with the nodes that share a supervisor
+  hidden,   // as `listed`, and connected nodes leave it alone
 };
 
 class ConnectedNodes : public PeerTopic {
@@ -46,11 +48,15 @@ class ConnectedNodes : public PeerTopic {
   // Call it before the node starts.
   void set_mode(JoinMode mode) { mode_ = mode; }
   void started(ProcessContext&);
-  // Switches to JoinMode::connected, and returns the strangers that this member is joining.
-  Term join(ProcessContext&);
+  // A BEAM without `join` is about to start this supervisor. It switches to JoinMode::sharing.
+  void seek(ProcessContext&, const Term& supervisor);
+  // Returns those of these nodes that are not up, and may be about to be in one ring with this one.
+  Term awaited_among(const Term& nodes) const;
   void supervisor_starts(Instant now);
   // A supervisor's start waits for such a member to settle, which it soon does by itself.
-  bool joins_connected() const { return mode_ == JoinMode::connected; }
+  bool joins_connected() const {
+    return mode_ == JoinMode::connected || mode_ == JoinMode::sharing;
+  }
   // Counts this node and the strangers that would be in a ring with it.
   std::size_t founders() const;
 
@@ -65,11 +71,13 @@ class ConnectedNodes : public PeerTopic {
     bool may_be_joined = false;
     bool may_found = false;  // it counts towards the majority of cluster_size
     bool warned = false;
+    SupervisorSet sought = {};  // It is about to start these.
   };
 
+  bool is_wanted(const Term& node, const Stranger&) const;
   std::vector<Term> targets() const;
   void propose_targets(ProcessContext&);
-  const char* remedy_for(const Stranger&) const;
+  std::string remedy_for(const Stranger&) const;
   void warn(ProcessContext&, const Term& node, Stranger&) const;
 
   const RingView& ring_;
@@ -78,6 +86,7 @@ class ConnectedNodes : public PeerTopic {
   const CurrentView& views_;
   const Supervisors& supervisors_;
   JoinMode mode_ = JoinMode::listed;
+  SupervisorSet sought_;
   std::map<Term, Stranger, Precedes> strangers_;
   Instant may_found_at_;
   std::vector<Term> proposed_;  // to the membership, last time

@@ -14,33 +14,37 @@
 #include "cluster/member/peer_topic.h"
 #include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
+#include "cluster/views/cluster_identity.h"
 #include "cluster/views/electorate.h"
 
 namespace supervisorring {
 
 class ElectorateTopic final : public PeerTopic {
  public:
-  ElectorateTopic(const MemberSettings& settings, const Peers& peers)
-      : settings_(settings), peers_(peers) {}
+  ElectorateTopic(const MemberSettings& settings, const Peers& peers,
+                  const ClusterIdentity& identity)
+      : settings_(settings), peers_(peers), identity_(identity) {}
 
-  // Records this member, whose settings are final by then.
+  // Records this member, and again after each change of its policy.
   void started(const ProcessContext& context) {
     using enum Electorate::Kind;
     const bool is_beam = settings_.host->kind() == MemberKind::beam;
-    electorate_.set(context.node_name(), {is_beam ? beam : c_node, settings_.cluster_size()});
+    electorate_.set(context.node_name(),
+                    {is_beam ? beam : c_node, settings_.cluster_size(identity_.policy())});
   }
 
   // Returns what is known of this member and of the others.
   const Electorate& electorate() const { return electorate_; }
 
   std::optional<Term::Pair> entry() const override {
-    if (settings_.partitions != PartitionPolicy::quorum) return std::nullopt;
-    return Term::Pair{atom("cluster_size"), Term::unsigned_integer(settings_.cluster_size())};
+    if (identity_.policy() != PartitionPolicy::quorum) return std::nullopt;
+    return Term::Pair{atom("cluster_size"),
+                      Term::unsigned_integer(settings_.cluster_size(identity_.policy()))};
   }
 
   Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override {
     using enum Electorate::Kind;
-    if (settings_.partitions != PartitionPolicy::quorum) return true;
+    if (identity_.policy() != PartitionPolicy::quorum) return true;
     electorate_.set(node, {under_keep_all});
     try {
       if (const Term* const size = entries.find("cluster_size"))
@@ -60,6 +64,7 @@ class ElectorateTopic final : public PeerTopic {
  private:
   const MemberSettings& settings_;
   const Peers& peers_;
+  const ClusterIdentity& identity_;
   Electorate electorate_;
 };
 

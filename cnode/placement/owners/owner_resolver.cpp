@@ -170,7 +170,7 @@ void OwnerResolver::refresh_owners(SupervisorState& sup) {
 
 std::shared_ptr<const Ring> OwnerResolver::ring_of(SupervisorState& sup) {
   // Its ring may have members of either cluster, so it passes no call on.
-  if (views_.is_undecided()) return Ring::make({});
+  if (views_.identity().state() == ClusterIdentity::State::undecided) return Ring::make({});
   refresh_owners(sup);
   const auto agreed = ring_.minority() ? nullptr : agreed_ring(sup);
   return agreed && !agreed->empty() ? agreed : eligible_ring(sup);
@@ -429,10 +429,11 @@ void OwnerResolver::tell_host(SupervisorState& sup) {
   const Term key = tuple(atom("owners"), sup.name);
   // Requests find their way from any member, so callers may go by gossip until the view follows.
   // But gossip may soon list a member of another cluster, which would serve them from its store.
-  const bool trusts_gossip = !views_.claims().knows_other_cluster() && !views_.knows_other_store();
+  const bool trusts_gossip =
+      !views_.claims().knows_other_cluster() && !views_.peers().knows_other_store();
   const View* const view = trusts_gossip ? views_.view() : nullptr;
   const bool lags = view && std::ranges::any_of(ring_.up(), [&](const Term& node) {
-                      return !view->find(node) && !views_.stays_out(node);
+                      return !view->find(node) && !views_.peers().stays_out(node);
                     });
   if (lags && owners.told_kind == Owners::Told::listed && !ring_.minority()) return;
   const bool is_gone = view && view->members.size() > ring_.up().size() && !ring_.leaving();

@@ -123,6 +123,10 @@ struct Supervisors {
     const auto it = by_name.find(std::string(name.atom_name()));
     return it == by_name.end() ? nullptr : it->second.get();
   }
+  bool hold_children() const {
+    return std::ranges::any_of(by_name,
+                               [](const auto& each) { return each.second->holds_children(); });
+  }
   void notify_managers(ProcessContext& from, MemberEvent event) const;
   void notify_managers(ProcessContext& from, MemberEvent event, const ViewScope& scope) const;
 };

@@ -2,14 +2,15 @@
 
 #include <algorithm>
 
+#include "cluster/views/remedies.h"
 #include "storage/stores.h"
 
 namespace supervisorring {
 
 std::string Availability::why_not_joined() const {
   const std::size_t nodes = connected_.founders();
-  if (connected_.joins_connected() && 2 * nodes <= views_.cluster_size())
-    return too_few_nodes(nodes, views_.cluster_size());
+  if (connected_.joins_connected() && 2 * nodes <= views_.majorities().cluster_size())
+    return too_few_nodes(nodes, views_.majorities().cluster_size());
   return "the node does not know the ring yet; if that lasts, check join and the cookie, and that "
          "discovery also lists nodes that are not ready";
 }
@@ -21,38 +22,64 @@ bool Availability::is_view_whole() const {
   });
 }
 
-std::string Availability::why_no_view(Instant now) const {
-  const Views* const core = views_.core();
-  if (views_.is_superseded())
-    return "the cluster has been recovered without this node, which is about to restart empty";
-  if (views_.is_yielding()) return "the node hands its states to an older cluster; wait for that";
-  if (views_.is_undecided())
-    return "two clusters that share no data are connected, and this node joins neither. The status "
-           "of their members tells them apart; stop the nodes of the unwanted one";
-  if (stores_.lists.lacks_source()) return kNoListRemedy;
+// Returns "" unless this member is in a minority, or its last view was refused.
+std::string Availability::why_no_quorum() const {
+  const ClusterIdentity& identity = views_.identity();
+  const std::string& refusal = views_.core().refusal();
+  if (!ring_.minority() && refusal.empty()) return {};
+
   if (ring_.minority() && !links_.note().empty()) return links_.note();
   // The usual advice to remove members by force would bring obsolete states back into service.
-  if (!views_.unrelated().empty() && (ring_.minority() || !core->refusal().empty()))
+  if (!views_.claims().unrelated().empty())
     return "its cluster has no quorum, and another cluster is connected; stop the nodes of the "
            "unwanted one before you start or remove any member";
-  if (core != nullptr && !core->refusal().empty()) return core->refusal();
-  if (ring_.minority() && views_.voters().exist())
-    return too_few_voters(views_.voters(), views_.present());
-  if (ring_.minority())
-    return std::to_string(ring_.up().size()) + " of " + std::to_string(ring_.nodes().size()) +
-           " members are up, which is no quorum; start or reconnect the others. " +
-           kConditionOfForce + ", run ringnode remove --force for each";
-  if (core == nullptr || !ring_.settled()) return why_not_joined();
+
+  // The leader cannot know what else this node lacks, or in which language it is set.
+  if (refusal.starts_with(kNotFounded) && identity.founding() == Founding::manual)
+    return why_waits(identity);
+  // The advice for voters that are missing would lead to a loss that their copies can avoid.
+  if (identity.state() == ClusterIdentity::State::copied && refusal.contains(kConditionOfForce))
+    return "this node's data directory is a copy under a new name. Let it join the cluster of the "
+           "original, or connect copies of all voters and run ringnode bootstrap. So far, " +
+           refusal;
+  if (!refusal.empty()) return refusal;
+  if (identity.voters().exist() && !views_.has_older_members())
+    return too_few_voters(identity.voters(), views_.majorities().present());
+  return std::to_string(ring_.up().size()) + " of " + std::to_string(ring_.nodes().size()) +
+         " members are up, which is no quorum; start or reconnect the others. " +
+         kConditionOfForce + ", run ringnode remove --force for each";
+}
+
+std::string Availability::why_no_view(Instant now) const {
+  using enum ClusterIdentity::State;
+  const ClusterIdentity& identity = views_.identity();
+  if (identity.gives_way() || identity.state() == undecided) return why_waits(identity);
+  if (stores_.lists.lacks_source()) return kNoListRemedy;
+  if (std::string why = why_no_quorum(); !why.empty()) return why;
+  if (!ring_.settled()) return why_not_joined();
   if (stores_.database && !stores_.database->lists.is_loaded())
     return "the node has not reached PostgreSQL yet";
-  if (views_.has_older_members()) return {};
+
+  const ClusterIdentity::Facts& facts = identity.facts();
+  const bool cannot_save =
+      !identity.may_save() && (facts.wants_to_save || facts.situation.is_restoring);
+  // A deploy must not replace the voters by members that get no vote.
+  if (views_.has_older_members())
+    return cannot_save || identity.state() == learner ? why_waits(identity) : "";
   if (views_.is_catching_up()) return "the node is catching up; wait until it has copied the store";
-  if (policy_.awaits_founding() && policy_.wants_to_save()) return policy_.why_unfounded();
-  if (views_.uses_voters() && (!core->has_been_active() || core->phase() == Views::Phase::excluded))
+
+  const Views& core = views_.core();
+  const bool is_outside = identity.uses_voters() && (!core.progress().has_been_active ||
+                                                     core.phase() == Views::Phase::excluded);
+  if (is_outside && views_.disk().watched.is_down)
+    return "the node cannot write to its data directory; check whether its disk is full";
+  if (cannot_save) return why_waits(identity);
+  if (is_outside)
     return "the voters have not admitted the node to a view yet; it has to reach all members";
+
   if (!changing_since_ || now - *changing_since_ < kOutageAfter || is_view_whole()) return {};
   return "the members do not agree on a view; check that " +
-         to_text(to_term(core->candidates()), 300) +
+         to_text(to_term(core.candidates()), 300) +
          " run and can all reach each other, and that their disks work";
 }
 
@@ -75,9 +102,9 @@ std::string Availability::why_no_writes(Instant now) const {
 std::string Availability::why_not(Instant now) const {
   const std::string no_view = why_no_view(now), no_writes = why_no_writes(now);
   if (no_view.empty() || !no_writes.empty()) return no_writes;
-  const NodeSet& foreign = views_.foreign();
-  if (foreign.empty() || views_.is_yielding() || views_.is_undecided() ||
-      !views_.unrelated().empty())
+  const NodeSet& foreign = views_.claims().foreign();
+  if (foreign.empty() || views_.claims().own().stage == ClusterClaim::Stage::yields ||
+      !views_.claims().unrelated().empty())
     return no_view;
   return no_view + ". The other cluster, of " + to_text(to_term(foreign), 200) +
          ", lacks this node's states, so keep its data directory. The two merge once the older "

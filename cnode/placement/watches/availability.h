@@ -7,7 +7,6 @@
 #include <string>
 
 #include "placement/membership/connected_nodes.h"
-#include "placement/membership/policy_agreement.h"
 #include "placement/membership/view_driver.h"
 #include "placement/watches/link_watch.h"
 
@@ -18,14 +17,9 @@ inline constexpr Duration kOutageAfter = std::chrono::seconds(3);
 
 class Availability final : public PeerTopic {
  public:
-  Availability(const RingView& ring, const ViewDriver& views, const PolicyAgreement& policy,
-               const ConnectedNodes& connected, const Stores& stores, const LinkWatch& links)
-      : ring_(ring),
-        views_(views),
-        policy_(policy),
-        connected_(connected),
-        stores_(stores),
-        links_(links) {}
+  Availability(const RingView& ring, const ViewDriver& views, const ConnectedNodes& connected,
+               const Stores& stores, const LinkWatch& links)
+      : ring_(ring), views_(views), connected_(connected), stores_(stores), links_(links) {}
 
   // Returns "" if calls are served.
   std::string why_not(Instant now) const;
@@ -34,13 +28,13 @@ class Availability final : public PeerTopic {
 
  private:
   std::string why_not_joined() const;
+  std::string why_no_quorum() const;
   std::string why_no_view(Instant now) const;
   std::string why_no_writes(Instant now) const;
   bool is_view_whole() const;
 
   const RingView& ring_;
   const ViewDriver& views_;
-  const PolicyAgreement& policy_;
   const ConnectedNodes& connected_;
   const Stores& stores_;
   const LinkWatch& links_;

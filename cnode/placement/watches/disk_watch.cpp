@@ -21,7 +21,7 @@ DiskWatch::DiskWatch(Term self, ViewDriver& views, Stores& stores, Options optio
       stores_(stores),
       options_(options),
       has_file_(options.was_behind) {
-  if (has_file_) views_.disks().behind.insert(self_);
+  if (has_file_) views_.disk().watched.behind.insert(self_);
 }
 
 DiskHealth DiskWatch::health(Instant now) const {
@@ -42,14 +42,14 @@ DiskHealth DiskWatch::health(Instant now) const {
   consider("states.db", states.usual(now), states.open_for(now));
   if (!stores_.lists.disk_failure()) consider("children.db", specs.usual(now), specs.open_for(now));
   // A write of this file takes two syncs, and may wait for other files.
-  consider(kViewFileName, {}, views_.file().timer().open_for(now) / 2);
+  consider(kViewFileName, {}, views_.disk().file.timer().open_for(now) / 2);
   return worst;
 }
 
 bool DiskWatch::checkpoints_stall(Instant now) const {
   const store::GroupCommit& disk = stores_.records.replica().disk();
   return disk.failure() || disk.timer().open_for(now) >= kStalledWrite ||
-         (disk.is_paused() && views_.file().is_down(now));
+         (disk.is_paused() && views_.disk().file.is_down(now));
 }
 
 bool DiskWatch::specs_stall(Instant now) const {
@@ -58,10 +58,12 @@ bool DiskWatch::specs_stall(Instant now) const {
 
 void DiskWatch::update_file(ProcessContext& context) {
   const Instant now = context.time().now;
-  NodeSet& behind = views_.disks().behind;
-  if (views_.has_synced() && behind.erase(self_) > 0) context.send(kPeerName, atom("$announce"));
-  if (views_.voters().exist() && ((!options_.syncs_checkpoints && checkpoints_stall(now)) ||
-                                  (!options_.syncs_specs && specs_stall(now))))
+  NodeSet& behind = views_.disk().watched.behind;
+  const bool has_synced = views_.is_active() && !views_.disk().unsynced;
+  if (has_synced && behind.erase(self_) > 0) context.send(kPeerName, atom("$announce"));
+  if (views_.identity().voters().exist() &&
+      ((!options_.syncs_checkpoints && checkpoints_stall(now)) ||
+       (!options_.syncs_specs && specs_stall(now))))
     backlog_ = stores_.begin_sync();
   if (backlog_ && stores_.has_synced(*backlog_)) backlog_.reset();
   const bool is_behind = backlog_ || behind.contains(self_);
@@ -71,8 +73,8 @@ void DiskWatch::update_file(ProcessContext& context) {
 }
 
 void DiskWatch::announce_failure(ProcessContext& context) {
-  NodeSet& failing = views_.disks().failing;
-  const bool fails = views_.disks().is_down || stores_.records.replica().disk().failure();
+  NodeSet& failing = views_.disk().watched.failing;
+  const bool fails = views_.disk().watched.is_down || stores_.records.replica().disk().failure();
   if (fails == failing.contains(self_)) return;
   if (fails) failing.insert(self_);
   else failing.erase(self_);
@@ -94,7 +96,7 @@ void DiskWatch::tick(ProcessContext& context) {
   using enum DiskHealth::State;
   const Instant now = context.time().now;
   const DiskHealth current = health(now);
-  views_.disks().is_down = current.state == hangs || views_.file().is_down(now);
+  views_.disk().watched.is_down = current.state == hangs || views_.disk().file.is_down(now);
   announce_failure(context);
   if (current.state > logged_) context.log(LogLevel::warning, current.note);
   if (current.state == ok && logged_ != ok)
@@ -109,22 +111,23 @@ void DiskWatch::tick(ProcessContext& context) {
 
 // Data depends on `behind`, and only availability on `fails`.
 std::optional<Term::Pair> DiskWatch::entry() const {
-  if (views_.disks().behind.contains(self_)) return Term::Pair{atom("disk"), atom("behind")};
-  return Term::Pair{atom("disk"), atom(views_.disks().failing.contains(self_) ? "fails" : "ok")};
+  if (views_.disk().watched.behind.contains(self_)) return Term::Pair{atom("disk"), atom("behind")};
+  return Term::Pair{atom("disk"),
+                    atom(views_.disk().watched.failing.contains(self_) ? "fails" : "ok")};
 }
 
 Result<bool> DiskWatch::on_hello(ProcessContext& context, const Term& node, const Term& entries) {
   gone(context, node);
   const Term* const disk = entries.find("disk");
-  if (disk != nullptr && disk->is_atom("behind")) views_.disks().behind.insert(node);
+  if (disk != nullptr && disk->is_atom("behind")) views_.disk().watched.behind.insert(node);
   // A disk that is behind has failed, and has not shown yet that it works again.
-  if (disk != nullptr && !disk->is_atom("ok")) views_.disks().failing.insert(node);
+  if (disk != nullptr && !disk->is_atom("ok")) views_.disk().watched.failing.insert(node);
   return true;
 }
 
 void DiskWatch::gone(ProcessContext& /*context*/, const Term& node) {
-  views_.disks().behind.erase(node);
-  views_.disks().failing.erase(node);
+  views_.disk().watched.behind.erase(node);
+  views_.disk().watched.failing.erase(node);
 }
 
 }  // namespace supervisorring

@@ -5,19 +5,20 @@
 
 namespace supervisorring {
 
-DiskWitness::DiskWitness(ViewDriver& views, const Stores& stores, const ViewRecord& record,
+DiskWitness::DiskWitness(ClusterIdentity& identity, const ViewDriver& views, const Stores& stores,
                          DiskMarks marks)
-    : views_(views),
+    : identity_(identity),
+      views_(views),
       stores_(stores),
-      replica_at_start_(record.replica),
-      mark_at_start_(mark_with(record)),
-      cluster_at_start_(record.cluster),
-      voters_at_start_(std::ssize(record.voters.current)),
+      replica_at_start_(identity.record().replica),
+      mark_at_start_(mark_with(identity.record())),
+      cluster_at_start_(identity.record().cluster),
+      voters_at_start_(std::ssize(identity.voters().current)),
       knew_of_loss_(stores.lacks_checkpoints() || stores.has_lost_specs()),
       marks_(std::move(marks)),
       in_file_(marks_),
       marks_at_start_(marks_) {
-  for (const auto& [node, replica] : record.voters.replicas) unmet_.insert(replica);
+  for (const auto& [node, replica] : identity.voters().replicas) unmet_.insert(replica);
   compare_with(marks_, std::string("its file ") + kMarksFileName);
 }
 
@@ -32,7 +33,7 @@ void DiskWitness::compare_with(const DiskMarks& marks, const std::string& witnes
   const auto known = marks.find(replica_at_start_);
   if (known != marks.end() && !mark_at_start_.covers(known->second) &&
       !mutated(Mutation::trust_old_disk))
-    views_.distrust_disk(witness);
+    identity_.distrust_disk(witness);
 }
 
 std::optional<Term::Pair> DiskWitness::entry() const {
@@ -62,7 +63,7 @@ std::optional<Result<bool>> DiskWitness::handle(ProcessContext& /*context*/, con
   if (!body.is_tagged("marks", 2)) return std::nullopt;
   try {
     for (const auto& [replica, mark] : read_disk_marks(body[1]))
-      if (views_.voters().name_of(replica) == node) marks_[replica] = mark;
+      if (identity_.voters().name_of(replica) == node) marks_[replica] = mark;
   } catch (const BadTerm& error) {
     return Result<bool>(Error{std::string("marks: ") + error.what()});
   }
@@ -70,8 +71,8 @@ std::optional<Result<bool>> DiskWitness::handle(ProcessContext& /*context*/, con
 }
 
 void DiskWitness::announce(ProcessContext& context) {
-  const ViewRecord& record = views_.core()->stored_record();
-  if (views_.voters().name_of(record.replica) != context.node_name()) return;
+  const ViewRecord& record = identity_.stored_record();
+  if (identity_.voters().name_of(record.replica) != context.node_name()) return;
   const DiskMark mark = marks_[record.replica] = mark_with(record);
   const Term body = tuple(atom("marks"), to_term(DiskMarks{{record.replica, mark}}));
   for (auto& [node, told] : told_)
@@ -83,13 +84,13 @@ void DiskWitness::announce(ProcessContext& context) {
 void DiskWitness::check_first_view(ProcessContext& context) {
   const DiskMarks marks = std::exchange(marks_at_start_, {});
   // Old copies on most disks begin a new cluster, which goes on from the same data.
-  const ViewRecord& record = views_.core()->record();
+  const ViewRecord& record = identity_.record();
   const bool is_successor =
       record.lineage.ancestors.contains(cluster_at_start_) ||
       (record.lineage.has_parent() && record.lineage.parent == cluster_at_start_);
   if ((record.cluster != cluster_at_start_ && !is_successor) || !stores_.records.has_disk()) return;
 
-  const std::int64_t changes = views_.changes_at_activation();
+  const std::int64_t changes = views_.disk().changes_at_activation;
   const auto had_more = [changes](const auto& each) { return each.second.checkpoints > changes; };
   const auto count = std::ranges::count_if(marks, had_more);
   if (2 * count > std::max(std::ssize(marks), voters_at_start_))
@@ -99,8 +100,11 @@ void DiskWitness::check_first_view(ProcessContext& context) {
 
 // A witness that came in time has made this member a new replica.
 void DiskWitness::hear_late_witnesses(ProcessContext& context) {
-  if (views_.core()->record().replica != replica_at_start_ || knew_of_loss_) return;
-  const Voters& voters = views_.voters();
+  if (identity_.record().replica != replica_at_start_ || knew_of_loss_) return;
+  // The ring had gone on without this member's vote, and has dropped its marks along with that.
+  if (identity_.facts().has_vouched == false) return;
+
+  const Voters& voters = identity_.voters();
   for (const auto& [node, view] : knowing_more_)
     if (view < first_announced_ ||
         (voters.replicas.contains(node) && unmet_.contains(voters.replicas.at(node))))
@@ -123,12 +127,13 @@ void DiskWitness::report_loss(ProcessContext& context, const std::string& proof)
 
 void DiskWitness::tick(ProcessContext& context) {
   if (views_.is_active()) {
-    if (!first_announced_) first_announced_ = views_.core()->stored_record().installed;
+    if (!first_announced_) first_announced_ = identity_.stored_record().installed;
     check_first_view(context);
     hear_late_witnesses(context);
     announce(context);
-    std::erase_if(
-        marks_, [this](const auto& each) { return views_.voters().name_of(each.first).is_nil(); });
+    std::erase_if(marks_, [this](const auto& each) {
+      return identity_.voters().name_of(each.first).is_nil();
+    });
   }
   // Under load the marks change all the time, and their file is to take little of the disk's time.
   constexpr int kWritesPerSave = 20;

@@ -15,9 +15,9 @@ namespace supervisorring {
 
 class DiskWitness final : public PeerTopic {
  public:
-  // The record and the marks are those of the files. REQUIRES: the stores have been started, and
+  // The marks are those of the file. REQUIRES: the stores have been started, and
   // the node has not.
-  DiskWitness(ViewDriver&, const Stores&, const ViewRecord&, DiskMarks);
+  DiskWitness(ClusterIdentity&, const ViewDriver&, const Stores&, DiskMarks);
 
   // Describes a loss that the marks prove, until the node stops. It is "" if there is none.
   const std::string& loss() const { return loss_; }
@@ -41,7 +41,8 @@ class DiskWitness final : public PeerTopic {
   void hear_late_witnesses(ProcessContext&);
   void report_loss(ProcessContext&, const std::string& proof);
 
-  ViewDriver& views_;
+  ClusterIdentity& identity_;
+  const ViewDriver& views_;
   const Stores& stores_;
   const ReplicaId replica_at_start_;
   const DiskMark mark_at_start_;

@@ -30,12 +30,12 @@ std::string describe_links(const std::vector<BrokenLink>& links) {
 }  // namespace
 
 std::optional<Term::Pair> LinkWatch::entry() const {
-  if (settings_.partitions != PartitionPolicy::quorum) return std::nullopt;
+  if (views_.identity().policy() != PartitionPolicy::quorum) return std::nullopt;
   return Term::Pair{atom(kLinksTopic), Term::boolean(true)};
 }
 
 Result<bool> LinkWatch::on_hello(ProcessContext& context, const Term& node, const Term& entries) {
-  if (settings_.partitions != PartitionPolicy::quorum) return true;
+  if (views_.identity().policy() != PartitionPolicy::quorum) return true;
   if (entries.find(kLinksTopic) == nullptr) {
     unable_.insert(node);
     return true;
@@ -49,7 +49,7 @@ Result<bool> LinkWatch::on_hello(ProcessContext& context, const Term& node, cons
 std::optional<Result<bool>> LinkWatch::handle(ProcessContext& context, const Term& node,
                                               const Term& body) {
   if (!body.is_tagged(kLinksTopic, 2)) return std::nullopt;
-  if (views_.stays_apart(node)) return Result<bool>(true);
+  if (views_.claims().stays_apart(node)) return Result<bool>(true);
   try {
     if (const auto answer = links_.received(node, body[1]))
       send_about_links(context, node, *answer);
@@ -61,7 +61,7 @@ std::optional<Result<bool>> LinkWatch::handle(ProcessContext& context, const Ter
 
 bool LinkWatch::do_all_take_part() const {
   const RingView& ring = peers_.ring;
-  return settings_.partitions == PartitionPolicy::quorum && !views_.has_older_members() &&
+  return views_.identity().policy() == PartitionPolicy::quorum && !views_.has_older_members() &&
          ring.up().size() + ring.hidden().size() <= Links::kMaxMembers &&
          std::ranges::none_of(unable_, [&](const Term& node) { return ring.is_up(node); });
 }
@@ -70,14 +70,15 @@ Fitness LinkWatch::fitness(Instant now) const {
   const store::Replica& replica = stores_.records.replica();
   const bool can_write = stores_.database ? stores_.database->session.has_lease(now)
                                           : replica.disk_state() != store::DiskState::failing &&
-                                                !views_.disks().is_down;
+                                                !views_.disk().watched.is_down;
   const View* const view = views_.view();
   return {.is_sound = can_write && stores_.copy_state() != store::CopyState::partial,
-          .has_served = views_.core()->has_been_active(),
+          .has_served = views_.core().progress().has_been_active,
           .is_beam = settings_.host->kind() == MemberKind::beam,
-          .view = view ? view->number : views_.voters().stamp,
+          .view = view ? view->number : views_.identity().voters().stamp,
           .members = view ? view->nodes() : NodeSet(),
-          .voters = views_.uses_voters() ? views_.voters() : views_.voters_beside_database()};
+          .voters = views_.identity().uses_voters() ? views_.identity().voters()
+                                                    : views_.majorities().voters_beside_database()};
 }
 
 void LinkWatch::ring_changed(ProcessContext& /*context*/) {
@@ -92,7 +93,8 @@ void LinkWatch::tick(ProcessContext& context) {
   for (const Term& node : std::exchange(greeted_, {})) links_.heard(node);
   if (do_all_take_part()) {
     for (auto& [node, peer] : peers_.connected)
-      if (std::exchange(peer.is_heard, false) && !views_.stays_apart(node)) links_.heard(node);
+      if (std::exchange(peer.is_heard, false) && !views_.claims().stays_apart(node))
+        links_.heard(node);
     for (const auto& [node, message] : links_.tick(fitness(context.time().now)))
       if (views_.knows_views(node) && !unable_.contains(node))
         send_about_links(context, node, message);

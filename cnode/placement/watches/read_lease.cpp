@@ -21,12 +21,12 @@ constexpr Instant kNoLease = Instant::min(), kUnlimited = Instant::max();
 std::optional<Result<bool>> ReadLease::handle(ProcessContext& context, const Term& node,
                                               const Term& body) {
   if (body.is_tagged("lease", 3) && body[1].is_int64()) {
-    if (views_.core()->may_grant_lease(node, ViewNumber{body[1].to_int64()}))
+    if (views_.core().may_grant_lease(node, ViewNumber{body[1].to_int64()}))
       give(context, node, body[2]);
   } else if (body.is_tagged("granted", 2) && body[1].is_int64()) {
     // The answer may be for the previous port program, whose steady clock was the same.
     const Instant asked_at = std::min(Instant(Duration(body[1].to_int64())), asked_at_);
-    got_.insert_or_assign(node, Grant{asked_at, views_.incarnation_of(node)});
+    got_.insert_or_assign(node, Grant{asked_at, views_.peers().incarnation_of(node)});
     refresh(context);
   } else {
     return std::nullopt;
@@ -81,13 +81,13 @@ Instant ReadLease::end_of_grant(const Term& node) const {
     return stores_.database ? asked_at_ + (kGrant - kMargin) : kUnlimited;
 
   const auto grant = got_.find(node);
-  if (grant == got_.end() || grant->second.incarnation != views_.incarnation_of(node))
+  if (grant == got_.end() || grant->second.incarnation != views_.peers().incarnation_of(node))
     return kNoLease;
   return grant->second.asked_at + (kGrant - kMargin);
 }
 
 Instant ReadLease::end_of_grants() const {
-  if (views_.view() == nullptr || views_.core()->phase() == Views::Phase::excluded) return kNoLease;
+  if (views_.view() == nullptr || views_.core().phase() == Views::Phase::excluded) return kNoLease;
 
   const WriteQuorum needed = grantors();
   std::vector<Instant> ends;
@@ -105,8 +105,10 @@ bool ReadLease::has_replaced_servers() const {
 }
 
 Instant ReadLease::end(Instant now) const {
-  if (!stores_.database && (!views_.uses_voters() || !views_.voters().exist())) return kUnlimited;
-  if (peers_.ring.minority() || views_.is_yielding()) return kNoLease;
+  if (!stores_.database &&
+      (!views_.identity().uses_voters() || !views_.identity().voters().exist()))
+    return kUnlimited;
+  if (peers_.ring.minority() || views_.identity().gives_way()) return kNoLease;
 
   // The servers that another member has taken over in a gap must not get the next lease.
   const bool is_running = now < told_.value_or(kNoLease);
@@ -125,7 +127,7 @@ void ReadLease::refresh(ProcessContext& context) {
   const Instant until = mutated(Mutation::no_read_lease) ? kUnlimited : end(time.now);
   const View* const view = views_.view();
   // A new member gets its first grants once the others have installed the view.
-  if (view != nullptr && views_.core()->phase() != Views::Phase::installed &&
+  if (view != nullptr && views_.core().phase() != Views::Phase::installed &&
       std::exchange(asked_in_, view->number) != view->number && end_of_grants() <= time.now)
     ask(context);
 

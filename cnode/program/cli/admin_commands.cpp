@@ -4,6 +4,7 @@
 #include <iostream>
 #include <thread>
 
+#include "api/health/phrases.h"
 #include "api/http/site.h"
 #include "program/cli/explain_view.h"
 #include "program/cli/fields.h"
@@ -124,8 +125,31 @@ ExitStatus ready(const AdminOptions& options) {
 }
 
 void bootstrap(const AdminOptions& options) {
-  const bool is_new = AdminClient(options).ask("cluster", {atom("bootstrap")}).is_atom("ok");
-  std::cout << options.name << (is_new ? " founds a cluster\n" : " belongs to a cluster already\n");
+  AdminClient client(options);
+  if (!client.ask("cluster", {atom("bootstrap")}).is_atom("ok")) {
+    std::cout << options.name << " belongs to a cluster already\n";
+    return;
+  }
+
+  // A node that was looking for its ring has no members before it has founded one.
+  const auto until = std::chrono::steady_clock::now() + options.timeout;
+  Term status = client.ask("status", {});
+  while (!status.at("unavailable").bytes().empty() && std::chrono::steady_clock::now() < until) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    status = client.ask("status", {});
+  }
+
+  std::vector<std::string> others;
+  for (const Term& node : status.at("up").elements())
+    if (node != status.at("node")) others.emplace_back(node.atom_name());
+
+  const std::string company =
+      others.empty() ? "alone, since it knows no other member" : "with " + phrase::names(others);
+  const std::string_view why = status.at("unavailable").bytes();
+  if (why.empty()) std::cout << options.name << " founds a cluster " << company << '\n';
+  else
+    std::cout << options.name << " is to found a cluster " << company
+              << ", but does not serve yet: " << why << '\n';
 }
 
 void leave(const LeaveOptions& how) {

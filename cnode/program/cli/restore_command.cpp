@@ -14,6 +14,7 @@
 #include "program/cli/rename.h"
 #include "program/cli/restore_index.h"
 #include "program/cli/store_client.h"
+#include "storage/interface/backup_record.h"
 #include "storage/interface/blank_record.h"
 
 namespace supervisorring {
@@ -69,6 +70,9 @@ class Restore {
   // Returns the number of records that the cluster has skipped.
   std::size_t import_records(const std::function<bool(const Term& name)>& takes);
   Surplus find_surplus();
+  // Prints the skipped states that the cluster has in another version, and returns their number.
+  std::size_t report_conflicts();
+  void found_cluster();
   // These return what the command prints.
   std::string remove_surplus();
   std::string count_surplus();
@@ -82,7 +86,16 @@ class Restore {
   std::vector<Term> ids_;  // what the typed id can mean
   RestoreIndex index_;     // by record_name()
   std::size_t records_in_file_ = 0;
+  bool is_whole_ = false;  // All of a cluster's backup is to be restored.
+  // It has the hash of each one's key, and its fingerprint.
+  std::vector<std::pair<std::size_t, std::size_t>> skipped_states_;
 };
+
+// Two states have the same one if they have the same key, value and rows.
+std::size_t state_fingerprint(const Term& record) {
+  // The file may have an earlier form of the record.
+  return std::hash<Term>()(to_term(readable(read_backup_record(record))));
+}
 
 bool Restore::covers(const Term& name) const {
   return (!supervisor_ || name[1][0] == *supervisor_) &&
@@ -129,6 +142,10 @@ std::int64_t Restore::read_file() {
     throw admin::Refusal{ExitStatus::usage, file_.name + " has no " +
                                                 (options_.id ? "id " + *options_.id : "data") +
                                                 " of " + *options_.supervisor};
+  if (options_.exact && records_in_file_ == 0)
+    throw admin::Refusal{ExitStatus::bad_input,
+                         file_.name + " is an empty backup, so --exact would remove all data"};
+  is_whole_ = !supervisor_ && !reader.kind().is_atom("import");
   if (options_.exact && !supervisor_ && reader.kind().is_atom("import"))
     throw admin::Refusal{ExitStatus::usage,
                          file_.name +
@@ -148,8 +165,10 @@ void Restore::choose_id(const std::unordered_set<Term>& in_file) {
 
 std::size_t Restore::import_records(const std::function<bool(const Term&)>& takes) {
   std::size_t position = 0, skipped = 0;
-  const auto name_skipped = [](const Term& record) {
-    if (!is_child_record(record)) std::cout << "skipped " << describe_skipped(record[1]) << '\n';
+  const auto name_skipped = [this](const Term& record) {
+    if (is_child_record(record)) return;
+    std::cout << "skipped " << describe_skipped(record[1]) << '\n';
+    skipped_states_.emplace_back(std::hash<Term>()(record[1]), state_fingerprint(record));
   };
   const auto send = [&](std::vector<Term> records) {
     if (!records.empty())
@@ -173,6 +192,28 @@ std::size_t Restore::import_records(const std::function<bool(const Term&)>& take
     store_.tell_progress(std::to_string(position), std::to_string(records_in_file_));
   }
   return skipped;
+}
+
+std::size_t Restore::report_conflicts() {
+  // A rename has compared the states before.
+  if (skipped_states_.empty() || rename_) return 0;
+
+  std::ranges::sort(skipped_states_);
+  std::size_t conflicts = 0;
+  store_.export_pages(atom("start"), [&](const Term& records) {
+    for (const Term& record : records.elements()) {
+      if (is_child_record(record)) continue;
+      const std::size_t key = std::hash<Term>()(record[1]);
+      const auto skipped = std::ranges::lower_bound(skipped_states_, std::pair(key, 0UZ));
+      if (skipped == skipped_states_.end() || skipped->first != key ||
+          std::ranges::binary_search(skipped_states_, std::pair(key, state_fingerprint(record))))
+        continue;
+
+      ++conflicts;
+      std::cout << describe_skipped(record[1]) << " differs from the backup\n";
+    }
+  });
+  return conflicts;
 }
 
 // Names such as '$displaced' are the store's own.
@@ -250,9 +291,17 @@ std::string Restore::change_store() {
   return report;
 }
 
+// A member of release 0.10 does not know the request, and asks for a bootstrap later.
+void Restore::found_cluster() {
+  const Term request = tuple(atom("restore"), atom("found"));
+  const auto first = store_.connection().try_request("store", {request}, store_.patience());
+  if (first && !first->is_tagged("badrpc", 2)) store_.complete(request);
+}
+
 void Restore::run() {
   read_names();
   const std::int64_t epoch = read_file();
+  if (is_whole_) found_cluster();
   // A ring that cannot do all of it refuses here, before anything has changed.
   if (options_.exact) store_.ask(tuple(atom("erase"), Term()));
   if (rename_) rename_->check_cluster({.states = overwrites(), .specs = options_.exact});
@@ -261,8 +310,10 @@ void Restore::run() {
 
   store_.complete(tuple(atom("restore"), atom("pause")));
   std::string report;
+  std::size_t conflicts = 0;
   try {
     report = change_store();
+    conflicts = report_conflicts();
     if (options_.paused) store_.complete(tuple(atom("restore"), atom("quiet")));
     store_.complete(tuple(atom("restore"), atom("resume")));
   } catch (admin::Refusal& refusal) {
@@ -274,6 +325,14 @@ void Restore::run() {
   if (started.is_tagged("wait", 2)) std::cerr << "warning: " << started[1].bytes() << '\n';
   std::cout << report << '\n';
   if (options_.paused) std::cout << "timers and messages are paused until ringnode resume\n";
+
+  if (conflicts > 0)
+    throw admin::Refusal{
+        ExitStatus::bad_input,
+        "the cluster has kept " +
+            phrase::count(static_cast<std::int64_t>(conflicts), "state that differs",
+                          "states that differ") +
+            " from the backup. To replace what it has, run the restore again with --overwrite"};
 }
 
 }  // namespace

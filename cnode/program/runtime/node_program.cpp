@@ -42,8 +42,9 @@ FoundingGround founding_ground(const CompositionConfig& config, const CNodeOptio
   const PortAttach& beam = *config.port;
   if (beam.environment != BeamEnvironment::unknown)
     ground.is_development = beam.environment == BeamEnvironment::development;
+  ground.language = beam.elixir ? NodeLanguage::elixir : NodeLanguage::erlang;
   if (options.store == "embedded") {
-    ground.lacks_data_dir = beam.lacks_data_dir;
+    ground.lacks_data_dir = beam.has_default_data_dir && !ground.is_development;
     ground.held_directory = beam.held_directory;
   }
   return ground;

@@ -107,7 +107,7 @@ EmbeddedStore::EmbeddedStore(const RingView& ring, const MemberSettings& setting
       child_holders_(holders),
       records_(records),
       epochs_(records),
-      gate_(settings),
+      gate_(views),
       queue_(ring, views, records, [this] { holdings_.inherit(); }),
       holdings_(settings, views, tables, records, queue_),
       backup_(ring, views, records, lists, queue_, epochs_),

@@ -3,6 +3,8 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/views/remedies.h"
+
 namespace supervisorring {
 
 bool ReadQueue::is_available() const {
@@ -86,14 +88,13 @@ void ReadQueue::expire(ProcessContext& context) {
 
 void FoundingGate::hold(ProcessContext& context, StoreAnswer then, Run run) {
   waiting_.push_back({context.time().now, std::move(then), std::move(run)});
-  settings_.founder->want_founding(context);
+  views_.want_to_save(context);
 }
 
 void FoundingGate::release(ProcessContext& context) {
   if (waiting_.empty() || is_releasing_) return;
 
-  const Founder& founder = *settings_.founder;
-  if (!founder.awaits_founding()) {
+  if (views_.identity().may_save()) {
     is_releasing_ = true;
     for (Waiting& each : std::exchange(waiting_, {})) each.run(context, std::move(each.then));
     is_releasing_ = false;
@@ -103,7 +104,7 @@ void FoundingGate::release(ProcessContext& context) {
   while (!waiting_.empty() && context.time().now - waiting_.front().since >= kStoreTimeout) {
     const StoreAnswer then = std::move(waiting_.front().then);
     waiting_.pop_front();
-    then(context, StoreResult::not_founded(founder.why_unfounded()));
+    then(context, StoreResult::not_founded(why_waits(views_.identity())));
   }
 }
 

@@ -12,7 +12,6 @@
 
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/current_view.h"
-#include "cluster/member/settings.h"
 #include "otp/util/shared_function.h"
 #include "storage/checkpoints/replica_driver.h"
 #include "storage/interface/store.h"
@@ -74,21 +73,21 @@ class ReadQueue {
   std::unordered_map<std::string, std::size_t> waiting_of_;  // It counts them by name.
 };
 
-// FoundingGate: holds the children's requests for saved states while the ring awaits its founding.
+// FoundingGate: holds the children's requests for saved states while this member may not save.
 //
-// Such a ring may be a new build that cannot reach its cluster, so it neither saves a state nor
-// says that there is none. A request that has waited for kStoreTimeout fails with the remedy.
+// It may be a new build that cannot reach its cluster, so it neither saves a state nor says that
+// there is none. A request that has waited for kStoreTimeout fails with the remedy.
 class FoundingGate {
  public:
   using Run = SharedFunction<void(ProcessContext&, StoreAnswer)>;
 
-  explicit FoundingGate(const MemberSettings& settings) : settings_(settings) {}
+  explicit FoundingGate(CurrentView& views) : views_(views) {}
 
   // It stays closed while requests wait, so that later ones do not overtake them.
   bool is_closed() const {
-    return !is_releasing_ && (!waiting_.empty() || settings_.founder->awaits_founding());
+    return !is_releasing_ && (!waiting_.empty() || !views_.identity().may_save());
   }
-  // Passes `then` to `run` once the ring is founded, or gives it an error.
+  // Passes `then` to `run` once the member may save, or gives it an error.
   void hold(ProcessContext&, StoreAnswer then, Run run);
   // Runs or refuses the requests that are due.
   void release(ProcessContext&);
@@ -101,7 +100,7 @@ class FoundingGate {
     Run run;
   };
 
-  const MemberSettings& settings_;
+  CurrentView& views_;
   std::deque<Waiting> waiting_;
   bool is_releasing_ = false;
 };

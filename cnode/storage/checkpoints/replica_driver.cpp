@@ -271,8 +271,7 @@ void ReplicaDriver::send(ProcessContext& context, const std::vector<store::Send>
 
 bool ReplicaDriver::may_acknowledge() const {
   if (holds_answers_) return false;
-  return settings_.partitions != PartitionPolicy::quorum || views_.has_older_members() ||
-         views_.is_active();
+  return views_.identity().policy() != PartitionPolicy::quorum || views_.is_active();
 }
 
 void ReplicaDriver::answer(ProcessContext& context, store::Sequence up_to,

@@ -4,6 +4,8 @@
 #include "cluster/member/requests.h"
 #include "storage/postgres/identity_file.h"
 
+#include "cluster/views/remedies.h"
+
 namespace supervisorring {
 namespace {
 
@@ -26,6 +28,7 @@ Database::Database(const RingView& ring, const MemberSettings& settings, const P
       store(settings, views, tables, holders, session, scans, backup, lists),
       ring_(ring),
       settings_(settings),
+      views_(views),
       peers_(peers),
       peer_box_(peer_box),
       options_(options) {}
@@ -93,7 +96,7 @@ std::string Database::why_not_create(Instant now) const {
   for (const auto& [node, peer] : peers_.connected)
     if (peer.store.is_binary() && (!ring_.settled() || ring_.is_up(node)))
       return "although " + to_text(node) + " has had some. Check the URL, or restore the schema";
-  if (!settings_.founder->may_found()) return "and " + settings_.founder->why_unfounded();
+  if (!views_.identity().may_found()) return "and " + why_waits(views_.identity());
   const bool may_hear = !ring_.settled() && now - started_ < kMembersAreHeard;
   return may_hear ? "and the node does not know its ring yet" : "";
 }

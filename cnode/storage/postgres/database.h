@@ -56,6 +56,7 @@ class Database final : public PeerTopic, private postgres::Session::Listener {
 
   const RingView& ring_;
   const MemberSettings& settings_;
+  const CurrentView& views_;
   const Peers& peers_;
   PostBox& peer_box_;
   const DatabaseOptions options_;

@@ -64,7 +64,8 @@ bool SharedMap::ready() const {
 
 // A member that is cut off stays connected for a minute. Nobody is to wait for it.
 void SharedMap::refresh_ring() {
-  map_.set_fenced(settings_.partitions == PartitionPolicy::quorum && !views_.has_older_members());
+  map_.set_fenced(views_.identity().policy() == PartitionPolicy::quorum &&
+                  !views_.has_older_members());
   map_.set_disk_copies(std::max<std::size_t>(sync_disks_, 1));
   if (const View* const view = views_.view()) {
     // A member that has been removed from the ring still hands its children off.
@@ -174,7 +175,7 @@ void SharedMap::perform(ProcessContext& context, replica::Sending sending) {
     for (replica::Effect& effect : effects) perform_one(context, effect);
   while (!unsaved_.empty() && unsaved_.front().change <= on_disk_) unsaved_.pop_front();
   acknowledged_ = std::max(acknowledged_, may_acknowledge(context.time().now));
-  if (settings_.partitions != PartitionPolicy::quorum || views_.has_older_members() ||
+  if (views_.identity().policy() != PartitionPolicy::quorum || views_.has_older_members() ||
       views_.is_active())
     answer(context, acknowledged_, StoreResult::ok());
   settled(context);

@@ -161,15 +161,15 @@ void PeerProcess::tell_of_partitions(ProcessContext& context) {
   for (const Term& node : parts_.ring.up()) {
     const PeerInfo* peer = parts_.peers.find(node);
     if (!peer || node == context.node_name()) continue;
-    if (peer->hello && peer->hello->partitions != atom(name_of(parts_.settings.partitions)))
+    if (peer->hello && peer->hello->partitions != atom(name_of(parts_.views.identity().policy())))
       others += " " + to_text(node) + " (" + to_text(peer->hello->partitions) + ")";
-    if (peer->legacy && parts_.settings.partitions == PartitionPolicy::quorum)
+    if (peer->legacy && parts_.views.identity().policy() == PartitionPolicy::quorum)
       legacy += " " + to_text(node);
   }
   std::string text;
   if (!others.empty())
     text = "members disagree on what a partition does: here " +
-           std::string(name_of(parts_.settings.partitions)) + "," + others;
+           std::string(name_of(parts_.views.identity().policy())) + "," + others;
   if (!legacy.empty())
     text +=
         (text.empty() ? "" : "; ") +
@@ -260,7 +260,7 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
     if (!sup->flags.members.is_all()) hello.members.emplace(sup->name, sup->flags.members);
   }
   hello.otp = otp_of_hash_format(parts_.ring.format());
-  hello.partitions = atom(name_of(parts_.settings.partitions));
+  hello.partitions = atom(name_of(parts_.views.identity().policy()));
   if (const auto peer = parts_.peers.connected.find(node); peer != parts_.peers.connected.end()) {
     if (!peer->second.key.is_reference()) peer->second.key = context.make_ref();
     hello.key = peer->second.key;

@@ -58,7 +58,7 @@ struct SupervisionState {
     views.connect(stores, draining, resolver);
     draining.connect(resolver);
     faults.connect(stores);
-    topics.insert(topics.begin(), {&clocks, &views.claims_topic(), &views.service_age()});
+    topics.insert(topics.begin(), {&clocks, &views.claims(), &views.claims().service_age()});
     topics.push_back(&policy);
     topics.push_back(&bypassed);
     topics.push_back(&links);
@@ -83,8 +83,11 @@ struct SupervisionState {
   TopSupHandle top;
   LeaveState leave;
   MoveRate move_rate;  // of children that move away, while this member is drained
-  ElectorateTopic electorate{settings, peers};
-  ViewDriver views{ring, settings, peers, electorate, peer_box, supervisors};
+  // Replace it before the node starts, if the member has files or another policy.
+  ClusterIdentity identity{
+      {.self = ring.self(), .has_database = settings.has_database}, PartitionPolicy::keep_all, {}};
+  ElectorateTopic electorate{settings, peers, identity};
+  ViewDriver views{settings, peers, identity, electorate, peer_box, supervisors};
   Draining draining{ring, settings, peers, views, supervisors, move_rate};
   Weights weights{ring, settings};
   ConnectedNodes connected{ring, settings, peers, views, supervisors};
@@ -93,13 +96,14 @@ struct SupervisionState {
   ChildFaults faults{ring, supervisors};
   Stores stores;
   std::optional<DatabaseWatch> database_watch;
-  ClusterMerge merge{views, stores.records, stores.checkpoints, peer_box};
-  PolicyAgreement policy{settings, peers, peer_box, views, stores, supervisors};
+  ClusterMerge merge{settings,       supervisors,        identity, views,
+                     stores.records, stores.checkpoints, peer_box};
+  PolicyAgreement policy{settings, peers, identity, electorate, views};
   BypassedOwners bypassed{settings, supervisors};
   std::optional<Instant> view_awaited_until;  // see ManagerProcess::Parts
   LinkWatch links{settings, peers, views, stores};
   ReadLease read_lease{settings, peers, views, stores, supervisors};
-  Availability availability{ring, views, policy, connected, stores, links};
+  Availability availability{ring, views, connected, stores, links};
   // They are not owned. A member has to hear of the views before it hears of the maps.
   std::vector<PeerTopic*> topics{&electorate,     &views,  &draining,  &weights, &stores.lists,
                                  &stores.records, &faults, &connected, &merge,   &availability};

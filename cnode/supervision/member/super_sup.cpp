@@ -94,7 +94,8 @@ void SuperSup::handle_prepare_leave(ProcessContext& context, const Term& from) {
 
 // A member that is up and stays may still be starting the supervisor, and gets a moment for that.
 bool SuperSup::may_be_taken(SupervisorState& sup, Instant now) const {
-  if (parts_.ring.minority() || !parts_.views.has_quorum() || sup.manager->nobody_takes(now))
+  if (parts_.ring.minority() || !parts_.views.majorities().has_quorum() ||
+      sup.manager->nobody_takes(now))
     return false;
   const auto eligible = parts_.resolver.eligible_ring(sup);
   return !sup.manager->members().nobody() ||
@@ -106,7 +107,7 @@ bool SuperSup::may_be_taken(SupervisorState& sup, Instant now) const {
 
 // Returns false if all members are leaving, or so many that the rest has no quorum.
 bool SuperSup::ring_goes_on() const {
-  return !parts_.ring.minority() && parts_.views.has_quorum() &&
+  return !parts_.ring.minority() && parts_.views.majorities().has_quorum() &&
          std::ranges::any_of(parts_.ring.up(), [&](const Term& node) {
            const PeerInfo* const peer = parts_.peers.find(node);
            return !peer || !peer->leaving;
@@ -116,7 +117,7 @@ bool SuperSup::ring_goes_on() const {
 // Returns true once those that stay have the records.
 bool SuperSup::await_successors(ProcessContext& context) {
   if (!data_) {
-    data_.emplace(parts_.stores.records, parts_.views.leaves_for_good());
+    data_.emplace(parts_.stores.records, parts_.views.majorities().leaves_for_good());
     data_until_ = context.time().now + kAfterHandoffs;
   }
   return data_->is_over(context);
@@ -130,8 +131,8 @@ DataLeft SuperSup::data_left() const {
   const bool has_successor = std::ranges::any_of(data_->with_data(), [&](const Term& node) {
     return view ? view->find(node) != nullptr : parts_.views.has_older_members();
   });
-  const bool is_needed =
-      parts_.views.is_needed_as_voter() || parts_.views.voters().includes(parts_.ring.self());
+  const bool is_needed = parts_.views.majorities().is_needed_as_voter() ||
+                         parts_.views.identity().voters().includes(parts_.ring.self());
   return has_successor && !is_needed ? DataLeft::with_others : DataLeft::here;
 }
 
@@ -198,7 +199,8 @@ void SuperSup::check_leave(ProcessContext& context) {
   }
   const bool is_late = now >= leavers_.back().until;
   const bool hands_off = hope && !is_late;
-  const bool is_needed = hands_off || (passing_on && !is_late) || parts_.views.is_needed_as_voter();
+  const bool is_needed =
+      hands_off || (passing_on && !is_late) || parts_.views.majorities().is_needed_as_voter();
   if (is_needed) {
     has_handed_over_ = true;
     last_calls_.reset();
@@ -212,8 +214,8 @@ void SuperSup::check_leave(ProcessContext& context) {
   std::erase_if(leavers_, [&](const Leaver& leaver) {
     if (!may_go && (hands_off || now < std::max(leaver.until, data_until_))) return false;
     parts_.leave.data_left = data_left();
-    if (parts_.views.leaves_for_good() && parts_.leave.data_left == DataLeft::here &&
-        !parts_.views.has_quorum())
+    if (parts_.views.majorities().leaves_for_good() && parts_.leave.data_left == DataLeft::here &&
+        !parts_.views.majorities().has_quorum())
       context.log(
           LogLevel::warning,
           "this node has left without a quorum, so it is still a voter and keeps its files: "

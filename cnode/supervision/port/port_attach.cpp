@@ -74,7 +74,7 @@ Result<bool> parse_ring(const Term& map, PortAttach& out) {
   if (environment.is_atom("development")) out.environment = BeamEnvironment::development;
   if (environment.is_atom("production")) out.environment = BeamEnvironment::production;
   const Term origin = value_of(map, "data_dir_origin");
-  out.lacks_data_dir = origin.is_atom("in_release");
+  out.has_default_data_dir = origin.is_atom("default");
   if (origin.is_tagged("held", 2)) out.held_directory = origin[1].as_text().value_or("?");
 
   const Term beam = value_of(map, "beam");

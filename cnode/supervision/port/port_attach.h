@@ -53,10 +53,10 @@ struct PortAttach {
   std::vector<Term> join;
   std::optional<std::string> data_dir;
   BeamEnvironment environment = BeamEnvironment::unknown;
-  bool lacks_data_dir = false;  // These two are as in cluster/member/founder.h.
-  std::string held_directory;
-  int os_pid = 0;           // of the BEAM
-  bool elixir = true;       // has 'Elixir.Supervisor', which legacy members call
+  bool has_default_data_dir = false;
+  std::string held_directory;  // as in cluster/views/founding_ground.h
+  int os_pid = 0;              // of the BEAM
+  bool elixir = true;          // has 'Elixir.Supervisor', which legacy members call
   bool is_booting = false;  // as in VmResources. A probe may come before the first report of that.
 };
 

@@ -92,6 +92,11 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
   if (!owner || *owner != context.node_name() || !parts_.views.view() ||
       !sup_.manager->holders().are_known() || deleting_.contains(id))
     return context.reply(from, error_answer(atom("not_ready")));
+  // The server would begin with its initial state, and the restore would then skip its own.
+  if (const ClusterIdentity& identity = parts_.views.identity();
+      identity.facts().situation.is_restoring && !identity.may_save())
+    return context.reply(from, error_answer(atom("not_ready")));
+
   const bool is_new = !view || view->state == Supervisor::ChildState::down;
   const Answer reply = [this, from, id](ProcessContext& own, const Term& answer) {
     answer_caller(own, from, id, answer);
@@ -122,7 +127,7 @@ void Activator::note_failed_activation(ProcessContext& context, const Term& id,
                                        const Term& reason) {
   const ActivationFailure kind = classify_activation_failure(reason);
   // The health reports a missing founding by itself, and only while it lasts.
-  if (kind == ActivationFailure::shutdown || parts_.settings.founder->awaits_founding()) return;
+  if (kind == ActivationFailure::shutdown || !parts_.views.identity().may_save()) return;
 
   ServerFailures& failures = sup_.servers->failures();
   const std::string summary = failure_summary(reason), whole = whole_reason(reason);

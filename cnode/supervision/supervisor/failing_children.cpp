@@ -25,7 +25,8 @@ Term as_listed(const ChildSpec& spec, const char* state) {
 
 bool is_terminated(const ViewDriver& views, const SupervisorState& sup, const Term& id) {
   const auto terminated = sup.terminated_without_owner.find(id);
-  return terminated != sup.terminated_without_owner.end() && terminated->second == views.promised();
+  return terminated != sup.terminated_without_owner.end() &&
+         terminated->second == views.core().promised();
 }
 
 std::vector<SharedSpec> specs_of_failing_starts(const SupervisorState& sup) {
@@ -128,7 +129,7 @@ bool change_without_owner(ProcessContext& context, OwnerResolver& resolver, cons
   const bool restarts = request[0].is_atom("restart_child");
   if (restarts && !faults.has(child)) return false;
   if (request[0].is_atom("terminate_child")) {
-    sup.terminated_without_owner[child.id] = views.promised();
+    sup.terminated_without_owner[child.id] = views.core().promised();
     then(context, atom("ok"));
     return true;
   }

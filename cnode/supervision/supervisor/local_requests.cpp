@@ -1,6 +1,7 @@
 #include "supervision/supervisor/local_requests.h"
 
 #include "cluster/member/shared_terms.h"
+#include "cluster/views/remedies.h"
 #include "otp/supervisor/start_attempt.h"
 #include "supervision/supervisor/change_request.h"
 #include "supervision/supervisor/failing_children.h"
@@ -149,8 +150,8 @@ void LocalRequests::delete_child(ProcessContext& context, const Call& call) {
 // new child is stored while the child starts.
 void LocalRequests::add_child(ProcessContext& context, const Term& from, const Term& spec) {
   if (sup_.flags.on_demand) return context.reply(from, error_answer(atom("on_demand")));
-  if (!parts_.settings.ground.held_directory.empty())
-    return context.reply(from, error_answer(binary(parts_.settings.founder->why_unfounded())));
+  if (!parts_.views.identity().facts().environment.ground.held_directory.empty())
+    return context.reply(from, error_answer(binary(why_waits(parts_.views.identity()))));
   if (sup_.list->is_void(spec)) return context.reply(from, error_answer(atom("superseded")));
   // The supervisor refuses an invalid spec, since the reason depends on its flags.
   auto checked = sup_.list->parse(spec);

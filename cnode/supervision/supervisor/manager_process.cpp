@@ -35,7 +35,7 @@ void ManagerProcess::started(ProcessContext& context) {
   manager.handoffs().schedule().set_rate(&parts_.move_rate);
   manager.share_rings(parts_.ring.rings());
   manager.set_saved_states(sup_->saved.get());
-  promised_before_ = parts_.views.promised();
+  promised_before_ = parts_.views.core().promised();
   parts_.views.renew(context, sup_->name);
   manager.await_view(context.time().now);
   // A plain pointer, because the supervisor owns its manager.
@@ -176,7 +176,7 @@ void ManagerProcess::handle_onnode(ProcessContext& context, const Term& request)
   const auto owner = parts_.resolver.owner_of(*sup_, request[1]);
   if (!owner.node) return refuse_onnode(context, request, owner.why);
   // An owner that copies the store would only send the request back.
-  const bool owner_copies = parts_.views.stays_out(*owner.node) && parts_.ring.settled() &&
+  const bool owner_copies = parts_.views.peers().stays_out(*owner.node) && parts_.ring.settled() &&
                             !parts_.views.has_older_members();
   if (*owner.node != context.node_name() && !parts_.views.view() && !owner_copies)
     return send_onnode(context, request, *owner.node, ExecForwarder::Basis::ring);
@@ -229,7 +229,7 @@ std::shared_ptr<const Ring> ManagerProcess::owners() const {
 void ManagerProcess::follow_views(ProcessContext& context) {
   const Instant now = context.time().now;
   const View* const view = parts_.views.view();
-  const ViewNumber number = parts_.views.number_for(sup_->name);
+  const ViewNumber number = parts_.views.core().number_for(sup_->name);
   const bool inferring = parts_.views.has_older_members();
   // A minority has no use for its view, whose directory it forgets.
   const bool stands_down = parts_.ring.minority() && !last_minority_;
@@ -381,7 +381,7 @@ void ManagerProcess::perform(ProcessContext& context) {
   }
   flush(context);
   if (sup_->manager->fallbacks().take_news()) parts_.bypassed.own_have_changed(context);
-  sup_->router.set_proxy(parts_.views.proxy(*sup_));
+  sup_->router.set_proxy(parts_.views.peers().proxy(*sup_));
   if (sup_->router.has_waiting()) sup_->router.retry(context);
   if (const auto line =
           sup_->progress.look(sup_->manager->report().status().all(), context.time().now))

@@ -93,7 +93,7 @@ void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec
   // A repeat may have found the child running under the spec of another request.
   const SharedSpec listed = repeats ? before.list->find(child->id) : SharedSpec();
   const Term to_list = listed ? with_attempt(to_wire(*listed), attempt_in(spec)) : spec;
-  const ViewNumber promised = views_.promised();
+  const ViewNumber promised = views_.core().promised();
   const auto kept = [=, this](ProcessContext& in, const StoreResult& result) {
     if (result) announce(in, sup, child->id, spec);
     list_changed(in, sup);
@@ -103,8 +103,8 @@ void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec
       return of.manager_box.put(in, [=](ProcessContext& later) { then(later, result); });
     if (result || !is_new || !of.list->spreads_itself()) return then(in, result);
     // In another view, a repeat of the request may have been acknowledged by another member.
-    const bool in_doubt =
-        views_.promised() != promised || ring_.minority() || (views_.view() && !views_.is_active());
+    const bool in_doubt = views_.core().promised() != promised || ring_.minority() ||
+                          (views_.view() && !views_.is_active());
     if ((in_doubt && result.is_temporary()) || result.is(StoreError::superseded))
       return then(in, result);
     stop_again(in, sup, child, [=](ProcessContext& end) { then(end, result); });

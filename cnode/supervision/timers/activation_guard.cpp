@@ -83,7 +83,7 @@ void ActivationGuard::activate_suspect(ProcessContext& context, const Term& node
   last_death_ = suspects_.last_death();
   if (cleared_.contains(server) || faults_.quarantine(key_of_server(server)))
     return unmarked(context);
-  const ActivationMark mark{deaths_of(server) + 1, node, views_.incarnation_of(node)};
+  const ActivationMark mark{deaths_of(server) + 1, node, views_.peers().incarnation_of(node)};
   // The owner may be a member that has died already.
   if (mark.incarnation.is_nil() || !views_.is_active()) then(context, {.value = atom("not_ready")});
   else if (!marks_.contains(server) && deaths_of(kAnyServer) == 0)
@@ -149,7 +149,7 @@ std::span<const ActivationGuard::Known> ActivationGuard::marks_of(const Term& se
 
 bool ActivationGuard::has_died(const ActivationMark& mark) const {
   if (mark.incarnation == kDeadWorkerProcess) return true;
-  const Term current = views_.incarnation_of(mark.node);
+  const Term current = views_.peers().incarnation_of(mark.node);
   if (!current.is_nil()) return current != mark.incarnation;
   return !peers_.ring.is_up(mark.node) && !peers_.has_left(mark.node);
 }

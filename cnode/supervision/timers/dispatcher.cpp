@@ -165,8 +165,8 @@ void Dispatcher::follow_placements(ProcessContext& context) {
   if (!can_work()) return;
   for (const auto& [name, sup] : supervisors_)
     if (access_.supervisor(sup->name) != nullptr)
-      placements_[sup->name] = {views_.number_for(sup->name), views_.is_active_for(sup->name),
-                                resolver_.ring_of(*sup)};
+      placements_[sup->name] = {views_.core().number_for(sup->name),
+                                views_.is_active_for(sup->name), resolver_.ring_of(*sup)};
   if (placements_.empty() || placements_ == before) return;
   access_.forget_pids();
   audit_.rows_arrived(context.time().now);

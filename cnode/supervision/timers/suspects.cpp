@@ -64,7 +64,8 @@ bool Suspects::may_have_killed(ProcessContext& context, const MessageRow& row,
 
 Term Suspects::incarnation_of(const Term& node) const {
   const View* const view = views_.view();
-  return view != nullptr && view->find(node) != nullptr ? views_.incarnation_of(node) : Term();
+  return view != nullptr && view->find(node) != nullptr ? views_.peers().incarnation_of(node)
+                                                        : Term();
 }
 
 std::optional<std::int64_t> Suspects::marks_of(ProcessContext& context, const MessageRow& row) {

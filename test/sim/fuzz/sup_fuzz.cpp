@@ -45,7 +45,10 @@ void try_handoff_message(const Term& term) {
 void try_views_message(const Term& term) {
   for (const bool leads : {true, false}) {
     const Term self = atom(leads ? "a@h" : "b@h"), other = atom(leads ? "b@h" : "a@h");
-    Views member(self, true, {ReplicaId{1}}, {}, std::nullopt);
+    ClusterIdentity identity({.self = self}, PartitionPolicy::quorum, {});
+    identity.start({.fresh_replica = ReplicaId{1}});
+    Views member(self, identity);
+    member.start(std::nullopt);
     member.observe(
         {.takes_part = true, .up = {self, other}, .nodes = {self, other}, .reachable = {other}});
     const auto taken = member.received(other, term);

@@ -57,7 +57,8 @@ std::string Teller::tell(const std::string& story) {
 }
 
 void Teller::begin(std::uint64_t seed, bool list) {
-  cluster_ = std::make_unique<SimCluster>(SimClusterOptions{.seed = seed, .keeps_list = list});
+  cluster_ = std::make_unique<SimCluster>(
+      SimClusterOptions{.seed = seed, .partitions = PartitionPolicy::keep_all, .keeps_list = list});
   cluster_->network().on_effect(
       [this](const std::string& node, const Effect& effect) { note(node, effect); });
 }

@@ -17,6 +17,8 @@ suite() -> [{timetrap, {seconds, 90}}].
 all() ->
     [connected_nodes_are_founded_by_one_command, a_release_needs_its_data_dir,
      a_child_that_restores_waits_for_the_founding, missing_tables_need_the_command,
+     bootstrap_auto_needs_the_data_dir_too, an_early_bootstrap_says_what_to_wait_for,
+     a_missing_store_is_named,
      a_killed_node_keeps_its_dynamic_children, a_minority_says_that_it_removes_nobody].
 
 connected_nodes_are_founded_by_one_command(_Config) ->
@@ -31,7 +33,8 @@ connected_nodes_are_founded_by_one_command(_Config) ->
     eventually(fun() -> dropin_kit:lines(hd(Members), "ringnode bootstrap") =/= [] end, true),
     ?assertMatch({1, _}, restore(Node)),
 
-    ?assertMatch({0, _}, command(Node, ["bootstrap"])),
+    {0, Said} = command(Node, ["bootstrap"]),
+    ?assert(has(Said, "founds a cluster with b.*c")),
     lists:foreach(fun embedded_kit:await_ready/1, Members),
     [eventually(fun() -> has(ring_cluster:status(Own), "health: ok") end, true)
      || #{node := Own} <- Members],
@@ -43,9 +46,33 @@ a_release_needs_its_data_dir(_Config) ->
     embedded_kit:supervise(Member),
     ?assert(has(refusal(Member), "set data_dir .* and then run ringnode bootstrap")),
     {error, Text} = in(Member, fun supervisorring:bootstrap/0),
-    ?assert(has(Text, "set data_dir")),
+    ?assert(io_lib:printable_list(Text) andalso has(Text, "set data_dir")),
     ?assertNotMatch({0, _}, command(Node, ["bootstrap"])),
     ?assertEqual([], status(Member, voters)).
+
+bootstrap_auto_needs_the_data_dir_too(_Config) ->
+    Member = release("a", [], #{data_dir => nil, bootstrap => auto}),
+    embedded_kit:supervise(Member),
+    ?assert(has(refusal(Member), "set data_dir")).
+
+an_early_bootstrap_says_what_to_wait_for(_Config) ->
+    {error, Text} = in(release("a", [], #{join => connected}), fun supervisorring:bootstrap/0),
+    ?assert(has(Text, "until it has started its first supervisor")).
+
+a_missing_store_is_named(_Config) ->
+    #{node := Node} = First = release("a", [], #{}),
+    embedded_kit:supervise(First),
+    {0, Said} = command(Node, ["bootstrap"]),
+    ?assert(has(Said, "founds a cluster alone")),
+    ?assertEqual(1, call(First, invoice, {add, 1})),
+    ring_cluster:stop_beam(First),
+    store_kit:await_end(["a"]),
+
+    Files = filelib:wildcard(ring_cluster:data_dir("a") ++ "/states.db*"),
+    [ok = file:delete(File) || File <- Files],
+    Again = release("a", [], #{}),
+    embedded_kit:supervise(Again),
+    ?assert(has(refusal(Again), "states.db is missing")).
 
 %% Its failures use up no restart, or the node would be gone before its operator could found it.
 a_child_that_restores_waits_for_the_founding(_Config) ->
@@ -138,7 +165,8 @@ refusal(Member) ->
         in(Member, fun() -> catch supervisorring:call(pool, invoice, {add, 1}, 1000) end),
     proplists:get_value(unavailable, Options).
 
+%% Only a whole backup founds a cluster.
 restore(Node) ->
-    {Status, Text} = command(Node, ["restore", store_kit:fixture("backup-3")]),
+    {Status, Text} = command(Node, ["restore", store_kit:fixture("release-0.10/backup"), "orders"]),
     ?assert(has(Text, "run ringnode bootstrap")),
     {min(Status, 1), Text}.

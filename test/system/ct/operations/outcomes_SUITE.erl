@@ -229,7 +229,8 @@ a_blank_flag_is_none(Config) ->
     Add(1),
     File = backup(Config),
     Add(2),
-    {0, _} = ringnode(["restore", "--exact=", "--overwrite= ", "--paused=", "--timeout=", File]),
+    %% It keeps the states that have changed, and says so.
+    {10, _} = ringnode(["restore", "--exact=", "--overwrite= ", "--paused=", "--timeout=", File]),
     Add(3),
     await_status("PAUSED", false),
     ?assertMatch({1, _}, ringnode(["displaced", "--drop", "", ""])).

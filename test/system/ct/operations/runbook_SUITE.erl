@@ -340,7 +340,10 @@ pause_beside(Release) ->
     server_kit:supervise(A, [{name, games}]),
     release_kit:c_node(Release, "x", games, Node),
     server_kit:await_owners(A, games, ["a", "x"]),
-    {0, _} = ringnode("backup --no-strict ring.backup"),
+    %% `--exact' refuses an empty backup. The C node has no code for this child.
+    server_kit:supervise(A, [{name, kept}, {members, beam}]),
+    {ok, _} = in(A, fun() -> supervisorring:start_child(kept, count_child:spec(1)) end),
+    {0, _} = ringnode("backup ring.backup"),
     [?assertMatch({0, _}, ringnode(Command), Command)
      || Command <- ["restore --exact ring.backup", "restore --paused ring.backup", "pause"]],
     ?assert(has(ring_cluster:status(node_name("x")), "PAUSED: ")),

@@ -146,7 +146,9 @@ start_application(Beam, Folder, Dir) ->
     in(Beam, fun() ->
         log_lines:start(),
         ok = file:set_cwd(Folder),
-        ring_cluster:configure(Env),
+        %% A release founds no cluster without `data_dir'.
+        Policy = [{partitions, keep_all} || Dir =:= nil, os:getenv("RELEASE_ROOT") =/= false],
+        ring_cluster:configure(maps:merge(Env, maps:from_list(Policy))),
         application:ensure_all_started(supervisorring)
     end).
 

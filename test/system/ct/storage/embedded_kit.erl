@@ -2,7 +2,8 @@
 -module(embedded_kit).
 -include_lib("stdlib/include/assert.hrl").
 
--export([await_ready/1, backup_file/1, boot/3, call/3, restore/5, ring/2, start/3, supervise/1]).
+-export([await_ready/1, backup_file/1, boot/3, call/3, restore/5, restore/6, ring/2, start/3]).
+-export([supervise/1]).
 
 -import(ring_cluster, [in/2, command/2]).
 -import(eventually, [eventually/2]).
@@ -31,13 +32,15 @@ supervise(Member) -> server_kit:supervise(Member, [{name, ?SUP}, {on_demand, tal
 await_ready(#{node := Node}) ->
     eventually(fun() -> element(1, command(Node, ["ready"])) end, 0).
 
-restore(#{node := Node}, Ids, Count, Flags, Config) ->
+restore(Member, Ids, Count, Flags, Config) -> restore(Member, Ids, Count, Flags, Config, 0).
+
+restore(#{node := Node}, Ids, Count, Flags, Config, ExitStatus) ->
     Frame = fun(Term) -> Bytes = term_to_binary(Term), [<<(byte_size(Bytes)):32>>, Bytes] end,
     Record = fun(Id) -> {state, {?SUP, Id}, {'$server', 1, 2, #{count => Count}, 0, #{}}} end,
     Pages = maps:values(maps:groups_from_list(fun(Id) -> Id div 2000 end, Record, Ids)),
     Body = lists:map(Frame, [{supervisorring_backup, 1} | Pages]),
     ok = file:write_file(backup_file(Config), [Body, Frame({'end', 1, crypto:hash(sha256, Body)})]),
-    ?assertMatch({0, _}, command(Node, ["restore", backup_file(Config) | Flags])).
+    ?assertMatch({ExitStatus, _}, command(Node, ["restore", backup_file(Config) | Flags])).
 
 backup_file(Config) -> filename:join(proplists:get_value(priv_dir, Config), "backup").
 

@@ -102,7 +102,7 @@ a_restore_keeps_the_save(Config) ->
     [Saved, Unused] = new_ids(Writer, 2),
 
     7 = call(Writer, Saved, {add, 7}),
-    embedded_kit:restore(Far, [Saved, Unused], 100, [], Config),
+    embedded_kit:restore(Far, [Saved, Unused], 100, [], Config, 10),
 
     ?assertMatch(#{Saved := #{count := 7}, Unused := #{count := 100}}, stored_states(Far)),
     ?assertEqual([7, 100], [call(Writer, Id, get) || Id <- [Saved, Unused]]).

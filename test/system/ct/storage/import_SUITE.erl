@@ -91,7 +91,7 @@ existing_states_stay_unless_overwritten(Config) ->
     3 = supervisorring:write_backup(prices(1, 3), File, Options),
     Prices = fun() -> [add(Config, offers, Id, 0) || Id <- [1, 2, 3, 4]] end,
 
-    {0, Skipped} = ringnode(Config, ["restore", File]),
+    {10, Skipped} = ringnode(Config, ["restore", File]),
     ?assert(has(Skipped, "skipped 1 of offers\nrestored 2 records, and skipped 1"), Skipped),
     ?assertEqual([50, 2, 3, 50], Prices()),
 
@@ -127,7 +127,7 @@ ids_without_a_state_are_imported(Config) ->
 
     File = store_kit:file(Config, "wallets.backup"),
     150 = supervisorring:write_backup(prices(1, 150), File, Options),
-    {0, Text} = ringnode(Config, ["restore", File]),
+    {10, Text} = ringnode(Config, ["restore", File]),
     Parts = ["skipped 4 of wallets\n", "skipped 130 of wallets\n", "restored 148 records"],
     [?assert(has(Text, Part), Text) || Part <- Parts],
     ?assertEqual([1, 2, 3, 0], [add(Config, wallets, Id, 0) || Id <- [1, 2, 3, 4]]),

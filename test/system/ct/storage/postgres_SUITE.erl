@@ -212,7 +212,7 @@ a_backup_moves_a_cluster_between_stores(Config) ->
     #{node := Node} = Second = start("store2", env(Config, #{})),
     lists:foldl(Move, First, [Second, start("store3", #{})]),
     2 = call(Second, 1, increment),
-    {0, _} = command(Node, ["restore", File]),
+    {10, _} = command(Node, ["restore", File]),
     ?assertEqual(2, call(Second, 1, get)),
     {0, _} = command(Node, ["restore", "--overwrite", File]),
     eventually(Second, fun() -> catch supervisorring:call(?SUP, 1, get) end, 1).

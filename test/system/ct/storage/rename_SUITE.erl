@@ -82,7 +82,7 @@ rows_move_with_their_versions(Config) ->
         Cents
     end,
     0 = on(Config, fun() -> supervisorring:call(rooms, 1, Change, 30000) end),
-    {0, Text} = ringnode(Config, ["restore", File, "rooms"]),
+    {10, Text} = ringnode(Config, ["restore", File, "rooms"]),
     ?assert(has(Text, "restored 0 records, and skipped 1"), Text),
     ?assertMatch([{0, 7}, {2, 200} | _], rows(Config, rooms, 1)),
     {0, _} = ringnode(Config, ["restore", "--overwrite", File, "rooms"]),

@@ -43,7 +43,7 @@ rows_follow_their_state(Config) ->
     File = store_kit:file(Config, "rows.backup"),
     {0, _} = ringnode(Config, ["backup", File]),
     ok = commit(Config, {[<<"b">>], [{<<"d">>, 0, <<"later">>}]}),
-    {0, _} = ringnode(Config, ["restore", File]),
+    {10, _} = ringnode(Config, ["restore", File]),
     ?assertMatch({ok, {_, [{<<"c">>, _, _}, {<<"d">>, _, _}]}}, ask(Config, restore_bytes, [])),
     {0, _} = ringnode(Config, ["restore", "--overwrite", File]),
     await_rows(Config),

@@ -184,7 +184,7 @@ a_restore_replaces_states_only_if_it_is_told_to(Config) ->
          File = file(Config, Name),
          {0, _} = command(Node, ["backup", File]),
          2 = call(One, 1, increment),
-         {0, Text} = command(Node, ["restore", File]),
+         {10, Text} = command(Node, ["restore", File]),
          ?assertMatch({_, _}, binary:match(Text, <<"restored 0 records, and skipped 13">>)),
          ?assertEqual(2, call(One, 1, get)),
          {0, _} = command(Node, ["restore", "--overwrite", File]),

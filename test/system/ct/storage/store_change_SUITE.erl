@@ -22,7 +22,7 @@ an_unnamed_release_grows_to_three(_Config) ->
     Env = (?README)#{cluster_size := 1, data_dir => data_dir("a")},
     Release = [{"RELEASE_ROOT", data_dir("release")}],
     {timeout, {_, _, [_, _, _, Details]}} = add_without_a_name(Env, Release),
-    ?assert(has(proplists:get_value(unavailable, Details), "set bootstrap: :auto")),
+    ?assert(has(proplists:get_value(unavailable, Details), "set {bootstrap, auto}")),
     ?assertEqual([1, 2, 3], [add_without_a_name(Env#{bootstrap => auto}, Variables)
                              || Variables <- [Release, [], Release]]),
     joins_a_younger_cluster_with(3).

@@ -29,7 +29,10 @@ beam(Root, Name, Join) ->
 %% The same without waiting, since a member of a new quorum is not ready before the others run.
 boot(Root, Name, Connected, Env) ->
     Beam = ring_cluster:start_beam(Name),
+    %% A member needs Elixir beside a legacy node.
+    Elixir = legacy_project:elixir_ebins(),
     ring_cluster:in(Beam, fun() ->
+        ok = code:add_pathsz(Elixir),
         [true = net_kernel:connect_node(Node) || #{node := Node} <- Connected],
         true = code:replace_path(supervisorring, Root ++ "/_build/default/lib/supervisorring/ebin")
     end),

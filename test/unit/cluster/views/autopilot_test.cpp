@@ -133,7 +133,7 @@ TEST_F(Autopilot, ADirectoryMayTakeTheNameOfAnotherVoter) {
   rename('a', 'b');
   form("bc");
   expect_active("bc");
-  EXPECT_EQ(core('c').voters().name_of(absent), name_of('a'));
+  EXPECT_EQ(identity('c').voters().name_of(absent), name_of('a'));
 }
 
 TEST_F(Autopilot, ARenameDoesNotMoveTheTieBreak) {
@@ -150,7 +150,7 @@ TEST_F(Autopilot, ANewVoterDoesNotGetTheTieBreak) {
   found("bcd");
   add("a");
   form("abcd");
-  ASSERT_EQ(core('b').voters().current.size(), 4u);
+  ASSERT_EQ(identity('b').voters().current.size(), 4u);
   form("bc");
   expect_active("bc");
 }
@@ -173,10 +173,28 @@ TEST_F(Autopilot, ACopyGivesNoQuorumToTheOtherSideOfAPartition) {
   form("abcx");
   expect_active("abcx");
   EXPECT_NE(at('x').stored.replica, at('a').stored.replica);
-  EXPECT_EQ(core('a').voters().replicas.size(), 4U);
+  EXPECT_EQ(identity('a').voters().replicas.size(), 4U);
 }
 
-TEST_F(Autopilot, CopiesOfAllDirectoriesAreAClusterAgain) {
+TEST_F(Autopilot, CopiesInProductionFoundAClusterOnlyByABootstrapAndOnlyAll) {
+  found("abc");
+  for (const char name : {'x', 'y', 'z'}) at(name).is_in_production = true;
+  copy('a', 'x');
+  copy('b', 'y');
+  copy('c', 'z');
+  form("xyz");
+  ticks(20);
+  EXPECT_TRUE(refused('y', "the data directories of [x,y,z] are copies"));
+
+  form("xy");
+  bootstrap('y');
+  EXPECT_TRUE(refused('y', "may be only on [c]"));
+  form("xyz");
+  expect_active("xyz");
+  EXPECT_NE(identity('x').record().cluster, identity('a').record().cluster);
+}
+
+TEST_F(Autopilot, CopiesOfAllDirectoriesAreAClusterAgainInDevelopment) {
   found("abc");
   copy('a', 'x');
   copy('b', 'y');
@@ -189,7 +207,7 @@ TEST_F(Autopilot, CopiesOfAllDirectoriesAreAClusterAgain) {
 TEST_F(Autopilot, LearnersFoundNoClusterEvenAfterARestart) {
   found("a");
   add("xyz");
-  core('y').meet(core('a').claim());
+  identity('y').meet(identity('a').claim());
   perform('y');
   boot('y');
   form("xyz");
@@ -197,14 +215,12 @@ TEST_F(Autopilot, LearnersFoundNoClusterEvenAfterARestart) {
 }
 
 TEST_F(Autopilot, EmptyMembersWaitForAManualBootstrap) {
+  at('b').is_in_production = true;
   add("abc");
-  at('b').around.awaits_bootstrap = at('b').around.keeps_apart = true;
   form("abc");
   ticks(20);
   EXPECT_TRUE(refused('c', "run ringnode bootstrap"));
-  core('c').bootstrap();
-  perform('c');
-  settle();
+  bootstrap('c');
   expect_active("abc");
 }
 
@@ -212,9 +228,7 @@ TEST_F(Autopilot, ABootstrapDoesNotOverruleVoters) {
   found("abc");
   add("x");
   form("ax");
-  core('x').bootstrap();
-  perform('x');
-  settle();
+  bootstrap('x');
   EXPECT_EQ(view_at('x'), "none");
 }
 

@@ -27,8 +27,8 @@ class MixedRing : public ViewMembers {
     settle();
   }
 
-  using ViewMembers::announce, ViewMembers::at, ViewMembers::core, ViewMembers::electorate,
-      ViewMembers::voters_at;
+  using ViewMembers::announce, ViewMembers::at, ViewMembers::identity, ViewMembers::core,
+      ViewMembers::electorate, ViewMembers::voters_at;
 };
 
 TEST(VotesOfCNodes, AreNeverNeededByAMajorityOfTheBeams) {
@@ -87,7 +87,7 @@ TEST(VotesOfCNodes, AreTheSameWhereNoVotersAreStored) {
     MixedRing ring(names, 0);
     const Voters derived = ring.electorate.voters_among(set_of(names));
     EXPECT_EQ(letters_of(derived.current), ring.voters_at(*names));
-    EXPECT_EQ(derived.tie_breaker, ring.core(*names).voters().tie_breaker) << names;
+    EXPECT_EQ(derived.tie_breaker, ring.identity(*names).voters().tie_breaker) << names;
   }
 }
 

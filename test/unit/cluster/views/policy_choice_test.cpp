@@ -104,25 +104,30 @@ TEST_F(PolicyChoice, ARingWithoutSettingsIsFoundedOnlyForAReason) {
   }
 }
 
-TEST_F(PolicyChoice, LegacyMembersSaveWithoutVotersAndFoundNothing) {
+TEST_F(PolicyChoice, ALegacyMemberTurnsNoSavingOnAndFoundsNothing) {
   others_are({}, {});
-  facts.has_states = true;
-  std::vector<PolicyFacts> rings(3, facts);
-  rings[0].legacy = LegacyMembers::up;
-  rings[1].legacy = LegacyMembers::down;
-  rings[2].follows_absent_beams = true;
-  for (const PolicyFacts& ring : rings) {
-    EXPECT_TRUE(saves_without_voters(ring));
-    EXPECT_EQ(choose_policy(ring), keep_all);
-  }
+  facts.has_states = facts.is_beside_legacy = true;
+  EXPECT_FALSE(saves_without_voters(facts));
+  EXPECT_EQ(choose_policy(facts), keep_all);
 }
 
-TEST_F(PolicyChoice, OnlyAChosenQuorumStaysBesideALegacyMember) {
-  facts.legacy = LegacyMembers::up;
-  facts.own = {quorum, {}};
+TEST_F(PolicyChoice, CNodesFollowTheChoiceOfTheirAbsentBeams) {
+  others_are({}, {});
+  facts.has_states = facts.follows_absent_beams = true;
+  EXPECT_TRUE(saves_without_voters(facts));
   EXPECT_EQ(choose_policy(facts), keep_all);
+}
+
+TEST_F(PolicyChoice, OnlyAChosenKeepAllTakesTheVotersAwayBesideALegacyMember) {
+  all_vote();
+  facts.is_beside_legacy = true;
   facts.own = {quorum, quorum};
+  others_are({quorum, quorum}, {quorum, quorum});
   EXPECT_EQ(choose_policy(facts), quorum);
+
+  facts.own = {quorum, keep_all};
+  others_are({quorum, keep_all}, {quorum, keep_all});
+  EXPECT_EQ(choose_policy(facts), keep_all);
 }
 
 }  // namespace

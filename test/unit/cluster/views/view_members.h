@@ -29,7 +29,9 @@ inline std::string letters_of(const NodeSet& set) {
 class ViewMembers {
  protected:
   struct Member {
+    std::optional<ClusterIdentity> identity;
     std::optional<Views> core;
+    bool is_in_production = false;
     views::Surroundings around;
     Bytes file;
     DirectoryId directory = DirectoryId::unknown;
@@ -44,10 +46,11 @@ class ViewMembers {
 
   Member& at(char name) { return members[name]; }
   Views& core(char name) { return *at(name).core; }
+  ClusterIdentity& identity(char name) { return *at(name).identity; }
   std::string view_at(char name) {
     return core(name).view() ? letters_of(core(name).view()->nodes()) : "none";
   }
-  std::string voters_at(char name) { return letters_of(core(name).voters().current); }
+  std::string voters_at(char name) { return letters_of(identity(name).voters().current); }
   bool warned(char name, const char* text) {
     return std::ranges::any_of(at(name).warnings,
                                [&](const auto& each) { return each.find(text) != each.npos; });
@@ -61,8 +64,12 @@ class ViewMembers {
     for (auto& [other, each] : members) disconnect(name, other);
     m.stored = m.file.empty() ? ViewRecord{} : read_view_file(m.file).value();
     if (m.directory == DirectoryId::unknown) m.directory = DirectoryId{++last_ring};
-    m.core.emplace(name_of(name), quorum, views::Birth{ReplicaId{++last_ring}, m.directory},
-                   m.stored, std::nullopt);
+    m.identity.emplace(
+        ClusterIdentity::Environment{
+            .self = name_of(name), .founds_itself = !m.is_in_production, .directory = m.directory},
+        quorum ? PartitionPolicy::quorum : PartitionPolicy::keep_all, m.stored);
+    m.identity->start({.fresh_replica = ReplicaId{++last_ring}});
+    m.core.emplace(name_of(name), *m.identity).start(std::nullopt);
     m.around = {
         .takes_part = true, .up = {name_of(name)}, .nodes = set_of(ring), .new_ring = last_ring};
     m.writes.clear();
@@ -76,6 +83,12 @@ class ViewMembers {
     at(name).around.electorate = electorate;
     core(name).observe(at(name).around);
     perform(name);
+  }
+  void bootstrap(char name) {
+    EXPECT_EQ(identity(name).order_founding(ClusterIdentity::KnowsVoter::no).value(), true);
+    perform(name);
+    observe(name);
+    settle();
   }
   // Without a count, the member stops the supervisor.
   void run_supervisor(char name, const std::string& supervisor, std::optional<unsigned> count = 1) {
@@ -133,6 +146,17 @@ class ViewMembers {
 
   void perform(char name) {
     Member& m = at(name);
+    for (const ClusterIdentity::Effect& effect : m.identity->take_effects()) {
+      if (const auto* const change = std::get_if<ClusterIdentity::Change>(&effect))
+        m.core->identity_changed(*change);
+      if (const auto* const persist = std::get_if<ClusterIdentity::Persist>(&effect)) {
+        m.file = write_view_file(m.stored = persist->record);
+        ++m.times_stored;
+      }
+    }
+    m.identity->observe(m.core->progress());
+
+    EXPECT_EQ(m.identity->check_invariants(), std::nullopt) << name;
     EXPECT_EQ(m.core->check_invariants(), std::nullopt) << name;
     for (const views::Effect& effect : m.core->take_effects())
       std::visit([&](const auto& each) { perform(name, m, each); }, effect);
@@ -148,10 +172,6 @@ class ViewMembers {
     sent.push_back(send.message);
     const auto link = links.find({name, send.node.atom_name()[0]});
     if (link != links.end()) link->second.push_back(send.message);
-  }
-  void perform(char, Member& m, const views::Persist& persist) {
-    m.file = write_view_file(m.stored = persist.record);
-    ++m.times_stored;
   }
   void perform(char name, Member& m, const views::Installed& installed) {
     const View& view = *m.core->view();

@@ -29,7 +29,7 @@ TEST_F(AgreedViews, OnlyTheSideWithAQuorumInstallsAView) {
   ticks(20);
   expect_active("bc");
   EXPECT_EQ(at('a').installed.size(), before);
-  EXPECT_FALSE(core('a').has_quorum());
+  EXPECT_FALSE(identity('a').voters().has_quorum(core('a').candidates()));
   EXPECT_TRUE(refused('a', "1 of 3 voters is up, which is no quorum"));
   EXPECT_EQ(voters_at('b'), "abc") << "a member that is down still votes";
 }
@@ -192,10 +192,10 @@ TEST_F(AgreedViews, AChangeOfTheVotersDoesNotEndBeforeItsQuorumHasCaughtUp) {
     settle();
   }
   // With the tie-break, b is a quorum of two voters by itself, but not of three.
-  EXPECT_EQ(letters_of(core('b').voters().previous), "ab");
+  EXPECT_EQ(letters_of(identity('b').voters().previous), "ab");
   at('a').catches_up = true;
   settle();
-  EXPECT_FALSE(core('b').voters().changing());
+  EXPECT_FALSE(identity('b').voters().changing());
   EXPECT_EQ(voters_at('b'), "abc");
 }
 
@@ -219,7 +219,7 @@ TEST_F(AgreedViews, AQuorumRemovesAVoterThatTheRingHasForgotten) {
   ring = "bc";
   form("bc");
   EXPECT_EQ(voters_at('b'), "bc");
-  EXPECT_FALSE(core('b').voters().changing());
+  EXPECT_FALSE(identity('b').voters().changing());
 }
 
 TEST_F(AgreedViews, TheFileIsWrittenOnceForManyViewsAndARestartSkipsWhatItReserves) {
@@ -280,11 +280,11 @@ TEST_F(AgreedViews, AVoterRetiresOnlyWhenAQuorumOfThoseThatStayHasSynced) {
   core('a').renew();
   perform('a');
   settle();
-  EXPECT_TRUE(core('a').voters().changing());
+  EXPECT_TRUE(identity('a').voters().changing());
   core('c').synced();
   perform('c');
   settle();
-  EXPECT_FALSE(core('a').voters().changing());
+  EXPECT_FALSE(identity('a').voters().changing());
   EXPECT_EQ(voters_at('a'), "bcd");
 }
 
@@ -326,25 +326,26 @@ TEST_F(AgreedViews, ASecondViewOfAFoundingIsNoRestart) {
 TEST_F(AgreedViews, TwoRingsMergeIntoTheLargerOneWithAWarning) {
   found("a");
   found("bc");
-  const std::int64_t larger = core('b').voters().ring;
+  const std::int64_t larger = identity('b').voters().ring;
   ring = "abc";
   form("abc");
   expect_active("abc");
-  EXPECT_EQ(core('a').voters().ring, larger);
+  EXPECT_EQ(identity('a').voters().ring, larger);
   EXPECT_EQ(voters_at('a'), "abc");
   EXPECT_TRUE(warned('a', "[a] come from another ring"));
 }
 
-TEST_F(AgreedViews, ThereAreNoneBesideOlderMembersAndNumbersGoOnAfterwards) {
+TEST_F(AgreedViews, ALegacyMemberSuspendsThemAndTheSameVotersGoOn) {
   found("ab");
   const ViewNumber before = core('a').view()->number;
+  const Voters voters = identity('a').voters();
   for (const char name : ring) {
     at(name).around.older_members = true;
     observe(name);
   }
   ticks(10);
   EXPECT_EQ(view_at('a') + view_at('b'), "nonenone");
-  EXPECT_FALSE(at('a').stored.voters.exist());
+  EXPECT_EQ(at('a').stored.voters, voters);
   for (const char name : ring) {
     at(name).around.older_members = false;
     observe(name);
@@ -352,6 +353,19 @@ TEST_F(AgreedViews, ThereAreNoneBesideOlderMembersAndNumbersGoOnAfterwards) {
   settle();
   expect_active("ab");
   EXPECT_GT(core('a').view()->number, before);
+  EXPECT_EQ(identity('a').voters().ring, voters.ring);
+  EXPECT_EQ(at('a').times_fenced + at('b').times_fenced, 0);
+}
+
+TEST_F(AgreedViews, AMemberThatWasCutOffBesideALegacyOneIsFenced) {
+  found("abc");
+  at('c').around.older_members = true;
+  form("c");
+  form("ab");
+  at('c').around.older_members = false;
+  form("abc");
+  expect_active("abc");
+  EXPECT_EQ(at('c').times_fenced, 1);
 }
 
 TEST_F(AgreedViews, AMalformedMessageIsAnErrorAndChangesNothing) {

@@ -11,7 +11,7 @@ using std::chrono::seconds;
 // A member that left while it still waited for its --join targets wrote a ring file that named only
 // itself. Started again it took itself for the whole ring, and ran everything a second time.
 TEST(RingLives, AMemberThatLeavesBeforeItWasInWritesNoRingFile) {
-  sim::SimCluster cluster;
+  sim::SimCluster cluster({.bootstraps = false});
   cluster.start("a@h1", "b@h2");
   cluster.advance(seconds(3));
   cluster.leave("a@h1");

@@ -68,6 +68,7 @@ TEST(Coincidences, AStartThatRunsLateAndFailsLeavesTheChildOfItsRepeat) {
 TEST(Coincidences, AStartThatAPortProgramRepeatsUndoesNoDeletion) {
   const std::string beam = "b2@h2";
   Members members({.children = 1,
+                   .partitions = PartitionPolicy::keep_all,
                    .definition_after = [] { return milliseconds(2); },
                    .keeps_list = true,
                    .registered = false});

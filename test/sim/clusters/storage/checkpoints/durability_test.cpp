@@ -19,7 +19,8 @@ void start_all(SimCluster& cluster) {
 
 // Returns for how long before the power cut increments were acknowledged that are lost.
 Duration lost_in_a_power_cut(bool sync, Duration write_takes, int increments) {
-  sim::SimClusterOptions options{.children = 1, .keeps_list = true, .saves = true};
+  sim::SimClusterOptions options{
+      .children = 1, .partitions = PartitionPolicy::quorum, .keeps_list = true, .saves = true};
   options.list_sync = write_takes;
   options.states_on_disk = true;
   options.sync = sync;
@@ -50,7 +51,10 @@ TEST(Durability, WithSyncAPowerCutTakesNothing) {
 
 // A member that started first had a higher view, so its one write outranked twenty.
 TEST(Durability, TheLongerHistorySurvivesAStartInAnotherOrder) {
-  sim::SimClusterOptions options{.children = 0, .keeps_list = true, .registered = false};
+  sim::SimClusterOptions options{.children = 0,
+                                 .partitions = PartitionPolicy::keep_all,
+                                 .keeps_list = true,
+                                 .registered = false};
   options.has_conflict = false;
   options.states_on_disk = true;
   options.passivate_after = seconds(60);
@@ -81,7 +85,8 @@ TEST(Durability, TheLongerHistorySurvivesAStartInAnotherOrder) {
 }
 
 TEST(Durability, SoDoesThatOfAChildWithoutAConflictFunction) {
-  sim::SimClusterOptions options{.children = 9, .keeps_list = true, .saves = true};
+  sim::SimClusterOptions options{
+      .children = 9, .partitions = PartitionPolicy::keep_all, .keeps_list = true, .saves = true};
   options.has_conflict = false;
   options.states_on_disk = true;
   SimCluster cluster(options);

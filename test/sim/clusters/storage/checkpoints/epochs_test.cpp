@@ -115,6 +115,8 @@ TEST(WhenTwoClustersMeet, AChildOfTheYoungerOneGoesOnAboveItsLastEpochThere) {
   for (const ViewNumber older_view : {ViewNumber{20}, ViewNumber{99}, kYoungerView}) {
     TwoClusters two(Kind::c_node, older_view);
     sim::SimCluster& cluster = two.cluster;
+    // An empty cluster would join the other.
+    ASSERT_GT(two.epoch(two.older.front(), "c1"), 0);
     std::vector<std::string> ids;
     while (ids.size() < kChildren) {
       ids.push_back("d" + std::to_string(ids.size()));

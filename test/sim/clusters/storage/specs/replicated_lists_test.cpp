@@ -16,7 +16,8 @@ using std::chrono::seconds;
 
 class ListedChildren : public sim::ThreeMembers {
  protected:
-  ListedChildren() : ThreeMembers({.children = 1, .keeps_list = true}) {}
+  explicit ListedChildren(std::optional<PartitionPolicy> policy = {})
+      : ThreeMembers({.children = 1, .partitions = policy, .keeps_list = true}) {}
 
   // The answer of supervisorring:`function`(counters, `argument`) on `by`.
   Term ask(const std::string& by, const std::string& function, const Term& argument) {
@@ -133,9 +134,14 @@ TEST_F(ListedChildren, StaysWhenTheStartBeforeHasFailed) {
   EXPECT_EQ(copies(id), 1u);
 }
 
+class ListedChildrenUnderKeepAll : public ListedChildren {
+ protected:
+  ListedChildrenUnderKeepAll() : ListedChildren(PartitionPolicy::keep_all) {}
+};
+
 // A child that was deleted on one side of a partition ran on for ever on the other side, after the
 // network was whole again.
-TEST_F(ListedChildren, IsDeletedOnBothSidesOfAPartition) {
+TEST_F(ListedChildrenUnderKeepAll, IsDeletedOnBothSidesOfAPartition) {
   const std::string id = id_of(kN1);
   ASSERT_TRUE(add(kN2, id).is_tagged("ok", 2));
   for (const char* name : {kN2, kN3}) cluster.network().cut(kN1, name);
@@ -158,7 +164,10 @@ TEST_F(ListedChildren, DeletesAChildOfTheSupervisorsOwnAtOnce) {
 
 // With a full disk one caller was answered each half second, and none heard why.
 TEST(ListOnDisk, AnswersAllAtOnceWhoHaveWaitedTooLong) {
-  SimCluster cluster({.children = 1, .keeps_list = true, .list_sync = std::chrono::hours(1)});
+  SimCluster cluster({.children = 1,
+                      .partitions = PartitionPolicy::keep_all,
+                      .keeps_list = true,
+                      .list_sync = std::chrono::hours(1)});
   cluster.start("n1@h1");
   cluster.advance(seconds(3));
   int answered = 0;

@@ -13,14 +13,8 @@ using Names = std::vector<std::string>;
 constexpr int kIds = 6;
 
 sim::SimClusterOptions plain_children() {
-  return {.partitions = PartitionPolicy::quorum,
-          .definition_after = [] { return milliseconds(1); },
-          .keeps_list = true,
-          .registered = false,
-          .states_on_disk = true,
-          .sync = true,
-          .has_files = true,
-          .is_unset = true};
+  return {
+      .definition_after = [] { return milliseconds(1); }, .registered = false, .bootstraps = false};
 }
 
 sim::SimClusterOptions servers() {
@@ -117,10 +111,10 @@ INSTANTIATE_TEST_SUITE_P(Kinds, UnsetPlainRing,
 TEST_P(UnsetRing, SavesNothingBeforeItsBootstrapAndNamesThat) {
   const Names names = form();
   expect_no_service(names.front());
+  const std::string function = std::get<bool>(GetParam()) ? " or Supervisorring.bootstrap()" : "";
   for (const std::string& name : names)
-    EXPECT_TRUE(status(name, "unavailable")
-                    .bytes()
-                    .ends_with("bootstrap --name " + name + " or Supervisorring.bootstrap()"));
+    EXPECT_TRUE(
+        status(name, "unavailable").bytes().ends_with("bootstrap --name " + name + function));
 
   EXPECT_EQ(cluster.rpc(names.back(), "cluster", {atom("bootstrap")}), atom("ok"));
   expect_service();

@@ -92,7 +92,8 @@ existing_states_stay_unless_overwritten(Config) ->
     Prices = fun() -> [add(Config, offers, Id, 0) || Id <- [1, 2, 3, 4]] end,
 
     {10, Skipped} = ringnode(Config, ["restore", File]),
-    ?assert(has(Skipped, "skipped 1 of offers\nrestored 2 records, and skipped 1"), Skipped),
+    ?assert(has(Skipped, "skipped 1 of offers\n1 of offers differs from the backup\n"
+                         "restored 2 records, and skipped 1"), Skipped),
     ?assertEqual([50, 2, 3, 50], Prices()),
 
     {1, Refusal} = ringnode(Config, ["restore", "--exact", File]),

@@ -181,6 +181,8 @@ a_restore_uses_the_operators_pause(Config) ->
     {0, _} = ringnode(["resume"]).
 
 an_exact_restore_ends_running_handlers(Config) ->
+    %% `--exact' refuses an empty backup.
+    each(Config, lasting, fun(Id) -> run(Id, [{add, 1}]) end),
     File = backup(Config),
     Answered = File ++ ".answered",
     each(Config, lasting, fun({Sup, _}) ->

@@ -146,6 +146,9 @@ defmodule Chaos.Round do
   end
 
   @doc "Tells whether the member has no quorum, whichever voter change was under way."
+  # The round of a measured pause cuts nobody off, and does not list the newcomers of a deploy.
+  def minority?(%{hold: :measured}, _member), do: false
+
   def minority?(round, member) do
     # A measured pause lasts for only a part of its round.
     scheduled = %{round | events: Enum.reject(round.events, & &1[:measured?])}

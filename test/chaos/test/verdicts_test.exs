@@ -61,6 +61,15 @@ defmodule Chaos.VerdictsTest do
     assert broken(:server_checkpoint, [drain: [:a]], acknowledged) == []
   end
 
+  test "a newcomer is no minority while another member stalls" do
+    [pause] =
+      [%Chaos.Round{policy: :quorum, members: [:a, :b, :c], began: 0, ended: 300}]
+      |> Chaos.StallMeter.add_pauses(%{measured_stall: [stall(:c, 110..120)]}, 300)
+      |> Enum.filter(&(&1.hold == :measured))
+
+    refute Chaos.Round.minority?(pause, :g)
+  end
+
   defp stall(member, from..to),
     do: %{type: :measured_stall, member: member, began: from, at: to}
 

@@ -59,9 +59,9 @@ class [[nodiscard]] Expected : public std::expected<T, E> {
   }
 
   // The standard's operators would take the second operand for a value. As a template, this one
-  // does not compete for a second operand that is one.
+  // converts neither operand, so it does not compete where one is a value.
   template <std::same_as<Expected> Same>
-  friend bool operator==(const Expected& a, const Same& b) {
+  friend bool operator==(const Same& a, const Same& b) {
     return static_cast<const Standard&>(a) == static_cast<const Standard&>(b);
   }
 

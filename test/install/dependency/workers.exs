@@ -277,10 +277,11 @@ defmodule WorkersTest do
     edit("rebar.config", ~r/\{deps, \[\]\}/, "{deps, [supervisorring]}")
     edit("apps/shop/src/shop.app.src", ~r/stdlib/, "stdlib, supervisorring")
 
-    write(
-      "config/vm.args",
-      "-name shop@127.0.0.1\n-setcookie shop\n-supervisorring bootstrap auto\n"
-    )
+    write("config/vm.args", """
+    -name shop@127.0.0.1
+    -setcookie shop
+    -supervisorring bootstrap auto data_dir '"#{Path.expand("states")}"'
+    """)
 
     write("apps/shop/rebar.config", hooks)
     add_class("apps/shop", "shop")

@@ -24,14 +24,15 @@
 -spec compile(project()) -> supervisorring_build:result().
 compile(#{options := Options, force := Force} = Project) ->
     supervisorring_build:attempt(fun() ->
+        Sources = supervisorring_sources:select(Options),
         %% Only C++ can define workers, so C files alone belong to something else, such as a NIF.
-        case lists:all(fun supervisorring_sources:is_c/1, supervisorring_sources:select(Options)) of
+        case lists:all(fun supervisorring_sources:is_c/1, Sources) of
             true ->
                 clean(Project),
                 without_sources(lists:keymember(sources, 1, lists:flatten([Options])));
             false ->
                 _ = Force andalso delete_objects(Project),
-                build(supervisorring_sources:select(Options), Project)
+                build(Sources, Project)
         end
     end).
 

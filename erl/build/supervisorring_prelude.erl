@@ -67,19 +67,28 @@ precompile(Headers, Tools) ->
     Name = lists:join("_", lists:map(fun filename:basename/1, Headers)),
     Prelude = iolist_to_binary([supervisorring_toolchain:folder(Tools), "/", Name, ".h"]),
     Record = <<Prelude/binary, ".version">>,
-    IsCurrent = filelib:is_regular(Record)
-        andalso file:read_file(Record) =:= {ok, version(Prelude, Tools)},
 
-    case IsCurrent orelse compile(Prelude, Headers, Tools) of
+    case filelib:is_regular(Record) andalso {file:read_file(Record), version(Prelude, Tools)} of
+        {{ok, Version}, Version} -> included(Prelude, Version);
+        _Outdated -> renew(Prelude, Record, Headers, Tools)
+    end.
+
+-spec renew(Prelude :: binary(), Record :: binary(), [binary()], supervisorring_toolchain:t()) ->
+          t().
+renew(Prelude, Record, Headers, Tools) ->
+    case compile(Prelude, Headers, Tools) of
         true ->
             Version = version(Prelude, Tools),
-            _ = IsCurrent orelse file:write_file(Record, Version),
-            #{flags => ["-include", Prelude], version => Version};
+            _ = file:write_file(Record, Version),
+            included(Prelude, Version);
         %% The source then reports the error, with its own line.
         false ->
             _ = file:delete(Record),
             ?NONE
     end.
+
+-spec included(Prelude :: binary(), Version :: binary()) -> t().
+included(Prelude, Version) -> #{flags => ["-include", Prelude], version => Version}.
 
 -spec compile(Prelude :: binary(), [binary()], supervisorring_toolchain:t()) -> boolean().
 compile(Prelude, Headers, Tools) ->

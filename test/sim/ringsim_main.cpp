@@ -84,9 +84,8 @@ std::string text(const char* format, Values... values) {
       "[--cpp-beside-beams] [--fresh] "
       "[--twice] "
       "[--jobs J] [--trace] [--membership [--kills K] [--cut C] [--loss L]] [--serverring] "
-      "[--recoveries DEPTH [--samples N]] [--recovery STEPS] [--meetings all|PART] [--convergence "
-      "N,N,... [--plot "
-      "FILE]]\n",
+      "[--recoveries DEPTH [--samples N]] [--recovery STEPS] [--meetings all|PART] "
+      "[--convergence N,N,... [--plot FILE]]\n",
       stderr);
   std::exit(2);
 }

@@ -1,8 +1,8 @@
 // ViewLeader: the part of the agreement on views (views.h) that only the first candidate plays.
 //
 //   idle -> proposing -> idle             all have promised, and the view is sent to them
-//   proposing -> refused -> proposing     these members may not form a view, until something
-//   changes
+//   proposing -> refused -> proposing     these members may not form a view, until the members
+//                                         or the facts change
 //
 // It also decides when the voters change. Its messages go into the effects of its Views.
 #pragma once

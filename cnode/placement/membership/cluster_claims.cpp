@@ -7,6 +7,19 @@
 
 namespace supervisorring {
 
+namespace {
+
+std::optional<ClusterClaims::OtherCluster> oldest_cluster_among(
+    const std::map<Term, ClusterClaim, Precedes>& claims, const auto& counts) {
+  std::optional<ClusterClaims::OtherCluster> oldest;
+  for (const auto& [node, theirs] : claims)
+    if (counts(node, theirs) && (!oldest || theirs.cluster < oldest->cluster))
+      oldest = {theirs.cluster, node};
+  return oldest;
+}
+
+}  // namespace
+
 NodeSet removed_members(const MemberSettings& settings, const ClusterIdentity& identity) {
   NodeSet removed;
   const Membership* const gossip =
@@ -213,12 +226,9 @@ bool ClusterClaims::has_serving_sibling() const {
 }
 
 std::optional<ClusterClaims::OtherCluster> ClusterClaims::oldest_that_serves() const {
-  std::optional<OtherCluster> oldest;
-  for (const auto& [node, theirs] : claims_)
-    if (theirs.stage == ClusterClaim::Stage::serves && ring_.is_up(node) &&
-        (!oldest || theirs.cluster < oldest->cluster))
-      oldest = {theirs.cluster, node};
-  return oldest;
+  return oldest_cluster_among(claims_, [this](const Term& node, const ClusterClaim& theirs) {
+    return theirs.stage == ClusterClaim::Stage::serves && ring_.is_up(node);
+  });
 }
 
 std::optional<ClusterClaims::OtherCluster> ClusterClaims::cluster_to_join() const {
@@ -230,14 +240,10 @@ std::optional<ClusterClaims::OtherCluster> ClusterClaims::cluster_to_join() cons
   };
   const SiblingHasData sibling{std::ranges::any_of(std::views::values(claims_), has_data_of_ours)};
 
-  std::optional<OtherCluster> oldest;
-  for (const auto& [node, theirs] : claims_) {
+  return oldest_cluster_among(claims_, [&](const Term& node, const ClusterClaim& theirs) {
     const bool has_met = ring_.is_up(node) || refused_.contains(node);
-    if (has_met && has_to_join(identity_, theirs, sibling) &&
-        (!oldest || theirs.cluster < oldest->cluster))
-      oldest = {theirs.cluster, node};
-  }
-  return oldest;
+    return has_met && has_to_join(identity_, theirs, sibling);
+  });
 }
 
 // A younger member may have learnt of this one first, and yield before it counts as up here.

@@ -2,9 +2,8 @@
 
 #include "cluster/member/member_event.h"
 #include "cluster/member/requests.h"
-#include "storage/postgres/identity_file.h"
-
 #include "cluster/views/remedies.h"
+#include "storage/postgres/identity_file.h"
 
 namespace supervisorring {
 namespace {

@@ -392,7 +392,8 @@ leave(false) -> leave([]);
 leave(Given) ->
     Options = supervisorring_options:check(Given, #{forget => flag, timeout_ms => milliseconds}),
     HandOverMs = proplists:get_value(timeout_ms, Options, supervisorring_config:leave_timeout_ms()),
-    supervisorring_gate:leave_ring(lists:member(forget, Options), HandOverMs).
+    Cause = case lists:member(forget, Options) of true -> forget; false -> stop end,
+    supervisorring_gate:leave_ring(Cause, HandOverMs).
 
 -spec drain() -> ok | {error, term()}.
 drain() ->

@@ -1,7 +1,7 @@
 %% The application and its supervision tree. The users' supervisors are in the users' own trees.
 %%
 %%   supervisorring_sup             one_for_one; owns the tables
-%%     places, delegates, events
+%%     stalled, admission, places, delegates, events
 %%     supervisorring_member_sup    rest_for_one; runs only on a member
 %%       gate, estate, relays, port
 %%
@@ -33,10 +33,12 @@ start(_Type, _Args) ->
             Error
     end.
 
-%% A member leaves before it stops; its ring file stays.
+%% A member leaves before it stops; its ring file stays. The crash of a permanent application also
+%% stops this one, but only SIGTERM and init:stop/0 have `init' do that.
 -spec prep_stop(State) -> State when State :: term().
 prep_stop(State) ->
-    _ = try supervisorring_gate:leave_ring(false, supervisorring_config:leave_timeout_ms())
+    Cause = case init:get_status() of {stopping, _} -> stop; _ -> fault end,
+    _ = try supervisorring_gate:leave_ring(Cause, supervisorring_config:leave_timeout_ms())
         catch exit:_NotInTimeOrAClient -> ok
         end,
     State.
@@ -80,12 +82,12 @@ start_gate() ->
 
 -spec init(tree()) -> {ok, {supervisor:sup_flags(), [supervisor:child_spec()]}}.
 init({top, client}) ->
-    tree(one_for_one, [places()]);
+    tree(one_for_one, for_any_node());
 init({top, Role}) ->
     supervisorring_names:await_orphans([supervisorring_member_sup]),
     create_tables(),
     tree(one_for_one,
-         [places() | supervisorring_delegate_registry:child_specs()] ++
+         for_any_node() ++ supervisorring_delegate_registry:child_specs() ++
              [events('Elixir.NanoRing.Events'), events('Elixir.Supervisorring.Events'),
               events(supervisorring_own_events) | [member() || Role =:= member]]);
 init(member) ->
@@ -130,8 +132,10 @@ subtree(Id, Name) ->
 
 worker(Id, Module, Start) -> #{id => Id, start => Start, modules => [Module]}.
 
-places() ->
-    #{id => places, start => {supervisorring_places, start_link, []}}.
+for_any_node() ->
+    [worker(Id, Module, {Module, start_link, []})
+     || {Id, Module} <- [{stalled, supervisorring_stalled}, {admission, supervisorring_admission},
+                         {places, supervisorring_places}]].
 
 events(Name) ->
     #{id => Name, start => {gen_event, start_link, [{local, Name}]}, modules => dynamic}.

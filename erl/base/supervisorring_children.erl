@@ -1,15 +1,15 @@
 %% The table of the children on this member, with one row for each instance.
 %%
-%% A row is found by the child's name, by its pid, or by the token of its failed start. The process
-%% that a row is about writes it. The table outlives the port program, which adopts the children
-%% from it after a restart.
+%% A row is found by the child's name, its pid or its keeper, or by the token of its failed start.
+%% The process that a row is about writes it. The table outlives the port program, which adopts the
+%% children from it after a restart.
 -module(supervisorring_children).
 
 -include("../supervisorring.hrl").
 
 -export([new/0, add/1, started/2, failed/3, exited/2, update/2, remove/1, remove_failed/1]).
 -export([lookup/1, by_pid/1, running/1, is_here/1, some_after/2, all/0, of_supervisor/1]).
--export([adopt/3, retire/1, retired/0, instances/1, dead/1]).
+-export([adopt/3, retire/1, retired/0, instances/1, dead/1, set_keeper/2, by_keeper/1]).
 
 -type key() :: {supervisorring:sup(), supervisorring:id()}.
 %% During a handoff a child has a second instance, which is not found by the child's name.
@@ -34,6 +34,15 @@ new() ->
 -spec add(child()) -> boolean().
 add(Child) ->
     ets:insert_new(?CHILDREN, Child).
+
+-spec set_keeper(row_key(), pid() | undefined) -> ok.
+set_keeper(Key, undefined) ->
+    _ = [ets:delete(?PIDS, {keeper, Keeper}) || #child{keeper = Keeper} <- [lookup(Key)]],
+    update(Key, [{#child.keeper, undefined}]);
+set_keeper(Key, Keeper) ->
+    _ = ets:update_element(?CHILDREN, Key, {#child.keeper, Keeper}) andalso
+        ets:insert(?PIDS, {{keeper, Keeper}, Key}),
+    ok.
 
 %% Records that the child runs. Returns false if its row is gone.
 -spec started(row_key(), pid()) -> boolean().
@@ -102,13 +111,22 @@ some_after(Key, Count) ->
 
 %% Returns the child that has, or had, that pid.
 -spec by_pid(pid()) -> child() | undefined.
-by_pid(Pid) ->
-    case ets:lookup(?PIDS, Pid) of
+by_pid(Pid) -> by_index(Pid, #child.pid, Pid).
+
+-spec by_keeper(pid()) -> child() | undefined.
+by_keeper(Keeper) -> by_index({keeper, Keeper}, #child.keeper, Keeper).
+
+by_index(Entry, Field, Pid) ->
+    case ets:lookup(?PIDS, Entry) of
         [{_, Key}] = Found ->
             case lookup(Key) of
-                #child{pid = Pid} = Child -> Child;
-                %% The row may have been renamed between the two lookups.
-                _ -> case ets:lookup(?PIDS, Pid) of Found -> undefined; _ -> by_pid(Pid) end
+                #child{} = Child when element(Field, Child) =:= Pid -> Child;
+                _ ->
+                    %% The row may have been renamed between the two lookups.
+                    case ets:lookup(?PIDS, Entry) of
+                        Found -> undefined;
+                        _ -> by_index(Entry, Field, Pid)
+                    end
             end;
         [] -> undefined
     end.
@@ -169,9 +187,10 @@ keep_if_alive(Pid, Key) ->
         false -> remove(Key), false
     end.
 
-rename(#child{key = Before, pid = Pid} = Child, Key) ->
+rename(#child{key = Before, pid = Pid, keeper = Keeper} = Child, Key) ->
     true = ets:insert(?CHILDREN, Child#child{key = Key}),
     true = ets:insert(?PIDS, {Pid, Key}),
+    _ = ets:update_element(?PIDS, {keeper, Keeper}, {2, Key}),
     true = ets:delete(?CHILDREN, Before).
 
 %% Sets fields of a child's row, which may be gone already.
@@ -182,11 +201,12 @@ update(Key, Fields) ->
 
 -spec remove(row_key()) -> ok.
 remove(Key) ->
-    case ets:take(?CHILDREN, Key) of
-        [#child{pid = Pid}] when is_pid(Pid) -> _ = ets:delete(?PIDS, Pid), ok;
-        [#child{token = Token, state = {failed, _}}] -> _ = ets:delete(?PIDS, Token), ok;
-        _ -> ok
-    end.
+    _ = [ets:delete(?PIDS, Entry) || Child <- ets:take(?CHILDREN, Key), Entry <- entries(Child)],
+    ok.
+
+entries(#child{pid = Pid, keeper = Keeper}) when is_pid(Pid) -> [Pid, {keeper, Keeper}];
+entries(#child{token = Token, state = {failed, _}, keeper = Keeper}) -> [Token, {keeper, Keeper}];
+entries(#child{keeper = Keeper}) -> [{keeper, Keeper}].
 
 %% Forgets the start of that token, which has failed.
 -spec remove_failed(Token :: integer()) -> ok.

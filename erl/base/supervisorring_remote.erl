@@ -87,7 +87,8 @@ await_answer({Helper, Monitor}, Deadline) ->
 %% Monitors
 
 %% The caller gets {Tag, Monitor, process, Target, Reason}. A monitor on another node is set a
-%% moment later, so its reason may be `noproc', and its message may still come after demonitor/1.
+%% moment later, so its reason may be `noproc'. The message may still come after demonitor/1, since
+%% to flush it would scan the whole mailbox.
 -spec monitor(pid() | {atom(), node()}, Tag :: term()) -> monitor().
 monitor(Target, Tag) ->
     case node_of(Target) of
@@ -108,7 +109,7 @@ monitor(Target, Tag) ->
 
 -spec demonitor(monitor()) -> ok.
 demonitor({Helper, Ref}) -> Helper ! {demonitor, Ref}, ok;
-demonitor(Monitor) -> erlang:demonitor(Monitor, [flush]), ok.
+demonitor(Monitor) -> erlang:demonitor(Monitor), ok.
 
 %% The message reaches the monitored process's node after the monitor, or not at all.
 -spec send_behind(monitor(), destination(), Message :: term()) -> ok.

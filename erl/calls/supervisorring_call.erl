@@ -60,7 +60,7 @@ call(Sup, Id, Request, Timeout) -> call(Sup, Id, Request, Timeout, until(Timeout
 call(Sup, Id, Request, Timeout, Until) ->
     Call = #request{sup = Sup, id = Id, what = {call, Request}, until = Until},
     try
-        case call_known({Sup, Id}, Request, after_own_casts(Call, Timeout)) of
+        case call_known(Call, after_own_casts(Call, Timeout)) of
             {reply, Reply} -> Reply;
             {gone, Pid, Why} -> confirm_undelivered(Pid, Why, Call), search(Call);
             unknown -> search(Call)
@@ -83,18 +83,40 @@ after_own_casts(#request{sup = Sup, id = Id, until = Until} = Call, Timeout) ->
     end.
 
 %% To find the owner takes longer than to find a child that has been called before.
-call_known(Key, Message, Timeout) ->
-    case supervisorring_places:enter(Key) of
-        undefined -> unknown;
-        Pid ->
-            try call_encoded(Key, Pid, Message, Timeout)
-            catch
-                %% Its member may hang, which a client does not hear of otherwise.
-                exit:{Why, _} = Exit when Why =:= timeout; Why =:= {nodedown, node(Pid)} ->
-                    supervisorring_places:forget(Key),
-                    exit(Exit)
-            after supervisorring_places:leave(Key)
-            end
+call_known(#request{sup = Sup, id = Id, what = {call, Message}} = Call, Timeout) ->
+    Key = {Sup, Id},
+    Pid = supervisorring_places:enter(Key),
+    case is_pid(Pid) andalso not supervisorring_admission:try_pass(Sup, node(Pid), cached) of
+        false ->
+            call_entered(Key, Pid, Message, Timeout);
+        true ->
+            %% A handoff would wait for the ticket.
+            supervisorring_places:leave(Key),
+            _ = await_turn(node(Pid), cached, Call),
+            call_entered(Key, supervisorring_places:enter(Key), Message, left(Call))
+    end.
+
+%% Nobody gives a cast up, so its time does not run while its caller is slowed down.
+await_turn(Node, Kind, #request{sup = Sup, what = {call, _}, until = Until} = Call) ->
+    case supervisorring_admission:await(Sup, Node, Kind, Until) of
+        timeout -> exit({timeout, {supervisorring, call, []}});
+        Outcome -> {Outcome, Call}
+    end;
+await_turn(Node, Kind, #request{sup = Sup} = Cast) ->
+    Left = left(Cast),
+    Outcome = supervisorring_admission:await(Sup, Node, Kind, infinity),
+    {Outcome, Cast#request{until = until(Left)}}.
+
+call_entered(_Key, undefined, _Message, _Timeout) ->
+    unknown;
+call_entered(Key, Pid, Message, Timeout) ->
+    try call_encoded(Key, Pid, Message, Timeout)
+    catch
+        %% Its member may hang, which a client does not hear of otherwise.
+        exit:{Why, _} = Exit when Why =:= timeout; Why =:= {nodedown, node(Pid)} ->
+            supervisorring_places:forget(Key),
+            exit(Exit)
+    after supervisorring_places:leave(Key)
     end.
 
 call_encoded(Key, Pid, Message, Timeout) ->
@@ -318,7 +340,11 @@ cast_in_turn(#request{sup = Sup, id = Id, until = Until} = Cast) ->
     end.
 
 %% The gate beside a cached instance says so if the child is elsewhere by now.
-cast_to_known(#request{sup = Sup, id = Id, what = {How, _}} = Cast) ->
+cast_to_known(#request{sup = Sup, id = Id, what = {How, _}} = Waiting) ->
+    {_, Cast} = case supervisorring_places:pid({Sup, Id}) of
+                    undefined -> {ok, Waiting};
+                    Cached -> await_turn(node(Cached), cached, Waiting)
+                end,
     Pid = supervisorring_places:pid({Sup, Id}),
     case is_pid(Pid) andalso is_still_there(Pid, Cast) of
         true ->
@@ -374,11 +400,15 @@ meta_of({call, Message}) -> supervisorring_envelope:meta(Message);
 meta_of({_, Cast}) -> element(1, supervisorring_meta:unwrap_cast(Cast)).
 
 find_on_demand(#request{what = {How, _}} = Before) ->
-    Request = Before#request{guess = over},
     case owner_of_server(Before) of
-        {Age, Owner} when How =:= call -> call_at_owner(Owner, Age, Request);
-        {fresh, Owner} -> activate_at(Owner, Request);
-        undecided -> activate(Request)
+        undecided ->
+            activate(Before#request{guess = over});
+        {Age, Owner} ->
+            case await_turn(Owner, find, Before#request{guess = over}) of
+                {ok, Request} when How =:= call -> call_at_owner(Owner, Age, Request);
+                {ok, Request} -> activate_at(Owner, Request);
+                {gone, Request} -> again(Request)
+            end
     end.
 
 %% Only a call can be repeated, so only it may go by a stale guess.
@@ -514,7 +544,12 @@ enter(Node, Ticket, #request{sup = Sup, id = Id} = Request) ->
     Leave = fun() ->
         supervisorring_remote:send_unordered(Gate, {'$gen_cast', {leave, {Sup, Id}, Ticket}})
     end,
-    try supervisorring_step:call(Gate, {enter, {Sup, Id}, Ticket}, left(Request), [down]) of
+    Left = left(Request),
+    Enter = case is_tuple(Ticket) andalso supervisorring_on_demand:activation(Node, Id, Left) of
+                {activate, _, _Deadline} = Activation -> {enter, {Sup, Id}, Ticket, Activation};
+                _ -> {enter, {Sup, Id}, Ticket}
+            end,
+    try supervisorring_step:call(Gate, Enter, Left, [down]) of
         {go, Pid} -> to_process(Pid, Request, Leave);
         %% The server runs on another member.
         none when is_tuple(Ticket) -> activate(Request);

@@ -99,7 +99,7 @@ is_direct(Node, Request) ->
         supervisorring_places:knows_gate(Node) andalso supervisorring_liveness:is_known_up(Node).
 
 enqueue(Table, Name, Request, Deliver, Held) ->
-    await_room(Table),
+    await_room(Table, 10),
     put(?MODULE, used),
     Key = {self(), Name},
     Counts = [{#queue.count, 1}, {#queue.held, Held}],
@@ -114,13 +114,13 @@ enqueue(Table, Name, Request, Deliver, Held) ->
     ets:lookup_element(Table, Key, #queue.courier) ! {?MODULE, Request, Deliver, Held},
     ok.
 
-%% The servers that the couriers activate need processes too.
-await_room(Table) ->
+%% The servers that the couriers activate need processes too. Thousands of callers may wait here.
+await_room(Table, PauseMs) ->
     Most = erlang:system_info(process_limit) div 8,
     case ets:info(Table, size) of
         Couriers when is_integer(Couriers), Couriers >= Most ->
-            timer:sleep(10),
-            await_room(Table);
+            timer:sleep(PauseMs),
+            await_room(Table, min(2 * PauseMs, 1000));
         _ ->
             ok
     end.

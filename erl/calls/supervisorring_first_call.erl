@@ -48,11 +48,27 @@ call(Owner, Age, {Sup, Id} = Key, Request, Timeout) ->
 %% Runs on the owner, in a process of its own.
 -spec serve(supervisorring:child_name(), Request :: term(), Caller :: pid(),
             Borrower :: pid() | nobody, timeout()) -> outcome().
-serve(Key, Request, Caller, Borrower, Timeout) ->
+serve({Sup, _Id} = Key, Request, Caller, Borrower, Timeout) ->
     Deadline = supervisorring_deadline:from_timeout(Timeout),
+    %% Many nodes may call at once, and C++ callers have no flow control of their own.
+    IsAdmitted = fun() ->
+        node(Caller) =:= node() orelse
+            supervisorring_admission:await(Sup, node(), find, Deadline) =:= ok
+    end,
+    case not is_late(Request) andalso IsAdmitted() of
+        true -> activate_and_call(Key, Request, Caller, Borrower, Deadline);
+        false -> {unsent, none}
+    end.
+
+activate_and_call(Key, Request, Caller, Borrower, Deadline) ->
+    Timeout = supervisorring_deadline:left(Deadline),
     Ticket = {activate, make_ref(), Borrower},
     try enter(Key, Ticket, supervisorring_envelope:meta(Request), Timeout) of
-        {go, Pid} -> call_in_time(Caller, Pid, Request, Deadline);
+        {go, Pid} ->
+            case is_late(Request) of
+                true -> {unsent, none};
+                false -> call_as(Caller, Pid, Request, Deadline)
+            end;
         Way -> {unsent, Way}
     catch
         exit:_NoAnswer -> {unsent, again}
@@ -60,21 +76,19 @@ serve(Key, Request, Caller, Borrower, Timeout) ->
         gen_server:cast(supervisorring_gate, {leave, Key, Ticket})
     end.
 
-enter(Key, Ticket, none, Timeout) ->
-    gen_server:call(supervisorring_gate, {enter, Key, Ticket}, Timeout);
+enter({_, Id} = Key, Ticket, none, Timeout) ->
+    Activation = supervisorring_on_demand:activation(node(), Id, Timeout),
+    gen_server:call(supervisorring_gate, {enter, Key, Ticket, Activation}, Timeout);
 enter(Key, Ticket, Meta, Timeout) ->
     Enter = fun() -> enter(Key, Ticket, none, Timeout) end,
     supervisorring_callers:while_activating(Key, {[], Meta}, Enter).
 
 %% A request that a partition has held back would run after the later ones of its caller. If only
 %% the clocks differ, the caller still waits, and makes the call itself.
-call_in_time(Caller, Pid, Request, Deadline) ->
+is_late(Request) ->
     {_Blocked, Call} = supervisorring_envelope:unwrap(Request),
-    Now = supervisorring_time:now_ms(),
-    case supervisorring_envelope:deadline(Call) of
-        Given when is_integer(Given), Given < Now -> {unsent, none};
-        _NoneOrAhead -> call_as(Caller, Pid, Request, Deadline)
-    end.
+    Deadline = supervisorring_envelope:deadline(Call),
+    is_integer(Deadline) andalso Deadline < supervisorring_time:now_ms().
 
 %% The handler sees the caller's pid in its `From'.
 -dialyzer({no_improper_lists, call_as/4}).

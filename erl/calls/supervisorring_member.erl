@@ -127,7 +127,8 @@ owner(_Sup, _NoSpec) -> undecided.
 start(Sup, Request, Spec, Then) ->
     Owner = owner(Sup, Spec),
     IsDirect = runs_here(Sup) andalso supervisorring_routing:is_ours(Owner),
-    case IsDirect andalso ask_owner(Sup, Owner, {Request, Spec}) of
+    IsAdmitted = IsDirect andalso supervisorring_admission:await(Sup, Owner, find, infinity) =:= ok,
+    case IsAdmitted andalso ask_owner(Sup, Owner, {Request, Spec}) of
         {answer, Answer} ->
             Then(Answer);
         lost ->

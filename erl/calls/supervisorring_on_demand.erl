@@ -1,7 +1,7 @@
 %% Tells whether a supervisor has servers on demand, and activates them.
 -module(supervisorring_on_demand).
 
--export([declare/2, may_be/1, is/2, await/2, activate/3, activate/4]).
+-export([declare/2, may_be/1, is/2, await/2, activate/3, activate/4, activation/3]).
 
 -type option() :: {timeout, timeout()} | {consistent, boolean()} | {idempotency_key, term()}
                 | {keep_key, Ms :: pos_integer()} | {meta, map()}.
@@ -44,6 +44,15 @@ ask_member(Sup, Timeout) ->
         exit:_ -> false
     end.
 
+%% Returns the request for the owner's supervisor, which starts no server after the deadline.
+%% Another node gets none, since it may run release 0.10.
+-spec activation(Owner :: node(), supervisorring:id(), timeout()) ->
+          {activate, supervisorring:id()} | {activate, supervisorring:id(), Deadline :: integer()}.
+activation(Owner, Id, Timeout) when Owner =:= node(), is_integer(Timeout) ->
+    {activate, Id, supervisorring_time:now_ms() + Timeout};
+activation(_Owner, Id, _Timeout) ->
+    {activate, Id}.
+
 %% Returns `undefined' if it is worth trying again, and exits if the child cannot start.
 -spec activate(supervisorring:sup(), supervisorring:id(), timeout()) -> pid() | undefined.
 activate(Sup, Id, Timeout) -> activate(Sup, Id, undecided, Timeout).
@@ -59,7 +68,7 @@ activate(Sup, Id, Known, Timeout) ->
                     _ -> Known
                 end,
         Left = supervisorring_deadline:left(Deadline),
-        supervisorring_step:call({Sup, Owner}, {activate, Id}, Left, [down])
+        supervisorring_step:call({Sup, Owner}, activation(Owner, Id, Left), Left, [down])
     of
         {ok, Pid} -> Pid;
         {failed, Reason} -> exit({{not_started, Reason}, {supervisorring, call, []}});

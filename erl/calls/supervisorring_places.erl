@@ -34,8 +34,10 @@
                 ensured = none :: none | non_neg_integer(),
                 lender = none :: none | {Gate :: pid(), supervisorring_tickets:ticket()}}).
 
-%% Of the children that are asked back: who still calls them.
+%% Of the children that are asked back: who still calls them. Finding that out takes a look at all
+%% tickets, so the children in `unscanned' share one.
 -record(state, {open = #{} :: #{key() => #{Caller :: pid() => Monitor :: reference()}},
+                unscanned = #{} :: #{key() => asked_back | {ended, Reason :: term()}},
                 waiters = idle :: supervisorring_waiters:activity()}).
 
 -define(PLACES, supervisorring_places).
@@ -45,6 +47,8 @@
 -define(GATES, supervisorring_places_gates).
 %% What is called beyond these goes by the gate each time.
 -define(MAX_PLACES, 100000).
+%% With more tickets, a scan waits behind the messages that have come meanwhile.
+-define(FEW_TICKETS, 64).
 -define(SWEEP_MS, 60000).
 -define(FIND_MS, 1000).
 
@@ -215,9 +219,7 @@ leave(Key) ->
 
 %% Who has such a ticket.
 -spec callers(key()) -> [pid()].
-callers(Key) -> [Caller || {Caller, _, _} <- tickets(Key)].
-
-tickets(Key) -> ets:select(?TICKETS, [{{'_', '$1', '_'}, [{'=:=', '$1', {const, Key}}], ['$_']}]).
+callers(Key) -> [Caller || {Caller, Of, _} <- ets:tab2list(?TICKETS), Of =:= Key].
 
 %% The child may be elsewhere by now, so the next caller asks for it.
 -spec forget(supervisorring_children:row_key()) -> ok.
@@ -260,6 +262,7 @@ has_ticket(Caller) ->
 
 -spec init([]) -> {ok, #state{}}.
 init([]) ->
+    process_flag(message_queue_data, off_heap),
     ?PLACES = ets:new(?PLACES, [named_table, public, {keypos, #place.key},
                                 {read_concurrency, true}]),
     ?TICKETS = ets:new(?TICKETS, [named_table, public, {write_concurrency, true}]),
@@ -345,13 +348,11 @@ handle_info({takes_encoded_calls, {Key, Pid}}, State) ->
     {noreply, State};
 handle_info({{ended, Key}, Monitor, process, _, Reason}, State) ->
     case ets:lookup(?PLACES, Key) of
-        [#place{monitor = Monitor, pid = Pid} = Place] when is_pid(Pid) ->
-            drop(Place),
-            interrupt(Reason, tickets(Key));
-        [#place{monitor = Monitor}] -> interrupt(Reason, tickets(Key));
-        _ -> ok
-    end,
-    {noreply, State};
+        [#place{monitor = Monitor}] -> {noreply, scan_soon(Key, {ended, Reason}, State)};
+        _ -> {noreply, State}
+    end;
+handle_info(scan, State) ->
+    {noreply, scan(State)};
 %% A monitor is set a moment after its child is known, and so maybe only on the next connection.
 handle_info({nodedown, Node, _Info}, State) ->
     true = ets:delete(?GATES, Node),
@@ -410,25 +411,48 @@ add(Key, Pid, Lender) ->
     Monitor = supervisorring_remote:monitor(Pid, {ended, Key}),
     ets:insert(?PLACES, #place{key = Key, pid = Pid, monitor = Monitor, lender = Lender}).
 
-asked_back(#place{key = Key}, #state{open = Open} = State) when is_map_key(Key, Open) ->
+asked_back(#place{key = Key}, #state{open = Open, unscanned = Unscanned} = State)
+  when is_map_key(Key, Open); is_map_key(Key, Unscanned) ->
     State;
-asked_back(#place{key = Key} = Place, #state{open = Open} = State) ->
-    true = ets:insert(?PLACES, Place#place{pid = returning}),
-    case callers(Key) of
-        [] ->
-            drop(Place),
-            State;
-        Callers ->
-            Watch = fun(Caller) ->
-                        {Caller, erlang:monitor(process, Caller, [{tag, {caller_ended, Key}}])}
-                    end,
-            State#state{open = Open#{Key => maps:from_list(lists:map(Watch, Callers))}}
+asked_back(#place{key = Key}, State) ->
+    scan_soon(Key, asked_back, State).
+
+scan_soon(Key, Why, #state{unscanned = Unscanned} = Before) ->
+    true = ets:update_element(?PLACES, Key, {#place.pid, returning}),
+    State = Before#state{unscanned = Unscanned#{Key => Why}},
+    case ets:info(?TICKETS, size) of
+        Few when Few =< ?FEW_TICKETS -> scan(State);
+        _ when map_size(Unscanned) =:= 0 -> self() ! scan, State;
+        _ -> State
     end.
 
+scan(#state{unscanned = Unscanned} = State) ->
+    Spec = [{{'_', '$1', '_'}, [{is_map_key, '$1', {const, Unscanned}}], ['$_']}],
+    ByKey = maps:groups_from_list(fun({_, Key, _}) -> Key end, ets:select(?TICKETS, Spec)),
+    maps:fold(fun(Key, Why, Acc) -> scanned(Key, Why, maps:get(Key, ByKey, []), Acc) end,
+              State#state{unscanned = #{}}, Unscanned).
+
+%% A child that had been asked back before its end is given back when its callers have left.
+scanned(Key, {ended, Reason}, Tickets, #state{open = Open} = State) ->
+    _ = [drop(Place) || not is_map_key(Key, Open), Place <- ets:lookup(?PLACES, Key)],
+    interrupt(Reason, Tickets),
+    State;
+scanned(Key, asked_back, [], State) ->
+    _ = [drop(Place) || Place <- ets:lookup(?PLACES, Key)],
+    State;
+scanned(Key, asked_back, Tickets, #state{open = Open} = State) ->
+    Monitors = [{Caller, erlang:monitor(process, Caller, [{tag, {caller_ended, Key}}])}
+                || {Caller, _, _} <- Tickets],
+    State#state{open = Open#{Key => maps:from_list(Monitors)}}.
+
+%% A later place of that child must not be taken for the one that has ended.
+left(Key, Caller, #state{open = Open, unscanned = Unscanned} = State)
+  when is_map_key(Key, Open), is_map_key(Key, Unscanned) ->
+    left(Key, Caller, scan(State));
 left(Key, Caller, #state{open = Open} = State) ->
     case Open of
         #{Key := #{Caller := Monitor} = Callers} ->
-            erlang:demonitor(Monitor, [flush]),
+            erlang:demonitor(Monitor),
             case maps:remove(Caller, Callers) of
                 None when map_size(None) =:= 0 ->
                     [drop(Place) || Place <- ets:lookup(?PLACES, Key)],

@@ -13,7 +13,7 @@
 -include("../supervisorring.hrl").
 
 -export([start_link/1, leave/2, program/0]).
--export_type([left/0]).
+-export_type([leave_cause/0, left/0]).
 -export([init/1, handle_continue/2, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
 
 %% The owner reaches the layers above it through a handler module with these callbacks.
@@ -38,6 +38,8 @@
 -define(LOAD_MS, 1000).             % The program waits so long for the first worker process.
 -define(TELL_TIMEOUT_MS, 25000).    % for all steps of a leave that follow the handoffs
 
+%% `forget' is for good, and `fault' is a stop that nobody has asked for.
+-type leave_cause() :: stop | forget | fault.
 -type left() :: ok | {error, not_replicated | {not_handed_off, Children :: pos_integer()}}.
 
 -record(state,
@@ -74,11 +76,10 @@
 start_link(Handler) ->
     gen_server:start_link({local, ?MODULE}, ?MODULE, Handler, []).
 
-%% Has this member leave the ring, and for good (Forget) or until its next start. Handing children
-%% over may take HandOverMs.
--spec leave(Forget :: boolean(), HandOverMs :: non_neg_integer()) -> left().
-leave(Forget, HandOverMs) ->
-    Leave = {leave, Forget, HandOverMs},
+%% Has this member leave the ring. Handing its children off may take HandOverMs.
+-spec leave(leave_cause(), HandOverMs :: non_neg_integer()) -> left().
+leave(Cause, HandOverMs) ->
+    Leave = {leave, Cause, HandOverMs},
     case await(gen_server:send_request(?MODULE, Leave), HandOverMs + ?TELL_TIMEOUT_MS) of
         {reply, Result} -> Result;
         {error, {Reason, _}} -> exit({Reason, {gen_server, call, [?MODULE, Leave]}});
@@ -123,8 +124,8 @@ init(Handler) ->
 handle_continue(start, State) ->
     noreply(start_program(State)).
 
--spec handle_call(program | {leave, boolean(), integer()} | term(), gen_server:from(), #state{}) ->
-          noreply().
+-spec handle_call(program | {leave, leave_cause(), integer()} | term(), gen_server:from(),
+                  #state{}) -> noreply().
 handle_call(program, From, State) ->
     gen_server:reply(From, #{os_pid => State#state.os_pid, generation => State#state.generation,
                              ready => State#state.ready}),

@@ -84,7 +84,7 @@
       | {start_proxy, sup(), token(), id(), proxy(), Request :: term(), place()}
       | {start_candidate, sup(), token(), id(), keeper | proxy,
          supervisorring:child_spec() | proxy()}
-      | {discard, sup(), id(), token(), pid() | []} | {end_start, sup(), token()}
+      | {discard, sup(), id(), token(), pid() | []} | {end_start, sup(), id(), token()}
       | {exit_child, sup(), pid(), Reason :: term()} | {end_proxy, pid(), Reason :: term()}
       | {warn_links, Child :: pid()} | {child_done, sup(), pid() | token()}
       | {handoff, sup(), id(), Ticket :: term(), verb()}
@@ -140,7 +140,7 @@
       | {called, token(), {ok | error, term()}} | {sent, node()}
       | {nodeup, node()} | {nodedown, node(), Why :: binary()} | supervisorring_resources:report()
       | {request, reference(), Function :: atom(), Args :: [term()]}
-      | {leave, Forget :: boolean(), HandOverMs :: non_neg_integer()}
+      | {leave, supervisorring_port:leave_cause(), HandOverMs :: non_neg_integer()}
       | {supervisor, supervisor()} | {supervisor_gone, sup(), Reason :: term()}
       | {supervisor_restarted, sup(), Local :: pid(), Manager :: pid()}
       | {child_started | proxy_started, sup(), token(), start_result()}

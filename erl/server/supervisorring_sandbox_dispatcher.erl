@@ -23,6 +23,7 @@
               until :: supervisorring_requests:time(),
               rounds = 0 :: non_neg_integer(), % since the clock has last moved
               skipped = #{} :: supervisorring_sandbox_agenda:skipped(),
+              buried = #{} :: #{{name(), Queue :: term()} => At :: supervisorring_requests:time()},
               result = ok :: ok | failure()}).
 
 -define(OWNER, supervisorring_sandbox_owner).
@@ -107,14 +108,16 @@ deliver_queue(#item{server = Server, work = Rows}, Run) -> deliver_rows(Server, 
 deliver_rows(_Server, [], Run) ->
     Run;
 deliver_rows(Server, [Row | Later], #run{scope = Scope, skipped = Skipped} = Run) ->
-    try deliver(Server, Row, Scope) of
+    Queue = {Server, Row#row.queue},
+    try deliver(Server, Row, maps:get(Queue, Run#run.buried, never), Scope) of
         done ->
             deliver_rows(Server, Later, Run);
         {buried, Reason} ->
-            deliver_rows(Server, Later, note_failure(Reason, Server, Row, Run));
+            Buried = maps:put(Queue, supervisorring_test_scope:clock(Scope), Run#run.buried),
+            Noted = note_failure(Reason, Server, Row, Run#run{buried = Buried}),
+            deliver_rows(Server, Later, Noted);
         {Failed, Reason} when Failed =:= failed; Failed =:= unavailable ->
-            Skips = Run#run{skipped = Skipped#{{Server, Row#row.queue} => true}},
-            note_failure(Reason, Server, Row, Skips);
+            note_failure(Reason, Server, Row, Run#run{skipped = Skipped#{Queue => true}});
         _PostponedOrStale ->
             Run
     catch
@@ -130,9 +133,9 @@ note_failure(_Reason, _Server, _Row, Run) ->
 target(_Server, #row{queue = {message, Target}}) -> Target;
 target(Server, #row{queue = {timer, _Name}}) -> Server.
 
-deliver(Server, Row, #scope{is_strict = IsStrict} = Scope) ->
+deliver(Server, Row, BuriedAt, #scope{is_strict = IsStrict} = Scope) ->
     case attempt(Server, Row, Scope) of
-        {failed, Reason} when IsStrict -> retry(Reason, Server, Row, Scope);
+        {failed, Reason} when IsStrict -> retry(Reason, Server, Row, BuriedAt, Scope);
         Outcome -> conclude(Outcome, Server, Row, Scope)
     end.
 
@@ -160,17 +163,31 @@ postpone(Ms, Server, Row, Scope) ->
 
 %% This follows timer_firing.cpp and message_delivery.cpp in cnode/supervision/timers/, which do it
 %% on a ring.
-retry(Reason, Server, #row{notes = Notes} = Row, Scope) ->
+retry(Reason, Server, #row{notes = Notes, due = Due} = Row, BuriedAt, Scope) ->
     Earlier = ?ROWS:crashes(Row),
-    {First, Longest} = maps:get(backoff, Notes, ?BACKOFF_MS),
+    Pauses = maps:get(attempts, Notes, ?ATTEMPTS) - 1,
+    IsBehindLetter = element(1, Row#row.queue) =:= message andalso BuriedAt =/= never
+        andalso BuriedAt >= Due,
 
-    case Earlier + 1 < maps:get(attempts, Notes, ?ATTEMPTS) of
-        true ->
-            Ms = min(First bsl min(Earlier, ?MAX_DOUBLINGS), Longest),
-            postpone(Ms, Server, ?ROWS:with_crashes(Earlier + 1, Row), Scope);
+    case Earlier >= Pauses orelse IsBehindLetter andalso has_no_handler(Reason) andalso
+             supervisorring_test_scope:clock(Scope) - Due >= sum_of_pauses(Pauses, Notes) of
+        true -> bury(Reason, Server, Row, Scope);
         false ->
-            bury(Reason, Server, Row, Scope)
+            postpone(pause(Earlier, Notes), Server, ?ROWS:with_crashes(Earlier + 1, Row), Scope)
     end.
+
+pause(Earlier, Notes) ->
+    {First, Longest} = maps:get(backoff, Notes, ?BACKOFF_MS),
+    min(First bsl min(Earlier, ?MAX_DOUBLINGS), Longest).
+
+sum_of_pauses(Count, Notes) ->
+    Growing = min(Count, ?MAX_DOUBLINGS),
+    lists:sum([pause(Earlier, Notes) || Earlier <- lists:seq(0, Growing - 1)])
+        + (Count - Growing) * pause(Growing, Notes).
+
+has_no_handler({bad_request, _}) -> true;
+has_no_handler({Why, [{_, handle_cast, _, _} | _]}) -> Why =:= function_clause orelse Why =:= undef;
+has_no_handler(_Other) -> false.
 
 bury(Reason, Server, Row, Scope) ->
     Now = supervisorring_test_scope:clock(Scope),

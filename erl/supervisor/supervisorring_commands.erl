@@ -60,9 +60,9 @@ execute({child_failed, Sup, Id, Reason, DelayMs}, _) ->
     emit(fun() -> supervisorring_emitter:child_failed(Sup, Id, Reason, DelayMs) end);
 execute({dead_letter, Metadata}, _) ->
     emit(fun() -> supervisorring_emitter:dead_letter(Metadata) end);
-execute({end_start, Sup, Token}, _) ->
+execute({end_start, Sup, Id, Token}, _) ->
     [supervisorring_keeper:end_start(Child)
-     || #child{token = Of, state = starting} = Child <- supervisorring_children:of_supervisor(Sup),
+     || #child{token = Of, state = starting} = Child <- [supervisorring_children:lookup({Sup, Id})],
         Of =:= Token];
 execute({warn_links, Pid}, _) ->
     %% Its keeper or proxy gets the order to end it next.
@@ -125,9 +125,8 @@ start_keeper(#child{key = Key} = Child) ->
 kill_proxy(#child{key = Key, keeper = undefined}) ->
     supervisorring_children:remove(Key);
 kill_proxy(#child{key = Key, keeper = Proxy}) ->
-    _ = order(element(1, Key), {killed, Proxy}),
-    exit(Proxy, kill),
-    supervisorring_children:remove(Key).
+    supervisorring_children:remove(Key),
+    exit(Proxy, kill).
 
 %% The supervisor's process does it, since that may not have started the keeper yet.
 discard(#child{key = Key, token = Token, pid = Pid}) ->

@@ -97,10 +97,10 @@ supervisor_gone(Sup) -> gen_server:cast(?MODULE, {supervisor_gone, Sup}).
 cast_all(Key, Casts) -> gen_server:call(?MODULE, {cast_all, Key, Casts}, infinity).
 
 %% Has this member leave the ring, and waits until the casts that are held here have been passed on.
--spec leave_ring(Forget :: boolean(), HandOverMs :: non_neg_integer()) ->
+-spec leave_ring(supervisorring_port:leave_cause(), HandOverMs :: non_neg_integer()) ->
           supervisorring_port:left().
-leave_ring(Forget, HandOverMs) ->
-    Result = supervisorring_port:leave(Forget, HandOverMs),
+leave_ring(Cause, HandOverMs) ->
+    Result = supervisorring_port:leave(Cause, HandOverMs),
     settle(?SETTLE_TRIES),
     Result.
 
@@ -127,10 +127,12 @@ init([]) ->
 
 -spec handle_call(term(), gen_server:from(), #gate{}) ->
           {reply, term(), #gate{}} | {noreply, #gate{}}.
+handle_call({enter, {_, Id} = Key, {activate, _, _} = Ticket}, From, State) ->
+    handle_call({enter, Key, Ticket, {activate, Id}}, From, State);
 %% A server is lent at its second call, because many are called only once while they are active.
-handle_call({enter, Key, {activate, _, Borrower} = Ticket}, From, State) ->
+handle_call({enter, Key, {activate, _, Borrower} = Ticket, Activation}, From, State) ->
     case way(Key, State) of
-        none -> {noreply, activate(Key, Ticket, From, State)};
+        none -> {noreply, activate(Key, Ticket, Activation, From, State)};
         Way -> {noreply, enter(Way, Key, Ticket, From, lend(Way, Key, Borrower, State))}
     end;
 handle_call({enter, Key, Ticket}, From, State) ->
@@ -264,9 +266,9 @@ enter(Way, Key, Ticket, {Caller, _} = From, State) ->
     supervisorring_remote:reply(From, Way),
     State.
 
-activate({Sup, Id} = Key, Ticket, From, #gate{activating = Activating} = State) ->
+activate({Sup, _Id} = Key, Ticket, Activation, From, #gate{activating = Activating} = State) ->
     Monitor = erlang:monitor(process, Sup, [{tag, Ticket}]),
-    {Sup, node()} ! {'$gen_call', {self(), Ticket}, {activate, Id}},
+    {Sup, node()} ! {'$gen_call', {self(), Ticket}, Activation},
     State#gate{activating = Activating#{Ticket => {Key, From, Monitor}}}.
 
 %% If the server runs on another member, the answer is `none', and the caller looks for it.

@@ -39,6 +39,7 @@ stop_children(Sup) ->
 -spec init(pid(), supervisorring:sup()) -> no_return().
 init(Parent, Sup) ->
     process_flag(trap_exit, true),
+    process_flag(message_queue_data, off_heap),
     _ = erlang:monitor(process, supervisorring_sup, [{tag, ?ORDER}]),
     case supervisorring_supervisors:has_table() andalso supervisorring_names:take(Sup) of
         false ->
@@ -63,8 +64,8 @@ await_orphans(Sup) ->
 -spec handle(Message :: term(), #local{}) -> #local{}.
 handle({'EXIT', Parent, Reason}, #local{parent = Parent} = Local) ->
     finish(Reason, Local);
-handle({'EXIT', From, Reason}, #local{sup = Sup} = Local) ->
-    ended(Sup, From, Reason),
+handle({'EXIT', From, Reason}, Local) ->
+    ended(From, Reason),
     Local;
 %% The tables have gone with the application. The children terminate through their keepers' links.
 handle({?ORDER, _Monitor, process, _Application, _Reason}, _Local) ->
@@ -75,10 +76,6 @@ handle({?ORDER, {stop_children, Alias}}, #local{sup = Sup} = Local) ->
     end_children(Sup),
     Alias ! {Alias, stopped},
     Local;
-%% The program knows, and to look for the child of each such exit would scan all children.
-handle({?ORDER, {killed, Proxy}}, Local) ->
-    unlink(Proxy),
-    receive {'EXIT', Proxy, _} -> Local after 0 -> Local end;
 handle({?ORDER, {start, Key}}, Local) ->
     start(Key),
     Local;
@@ -134,35 +131,34 @@ discard(#child{key = Key} = Child) ->
     supervisorring_keeper:discard(Child).
 
 begin_keeper(Key, Keeper) ->
-    supervisorring_children:update(Key, [{#child.keeper, Keeper}]),
+    supervisorring_children:set_keeper(Key, Keeper),
     supervisorring_keeper:go(Keeper).
 
 %% A keeper ends after its child did, having reported it. One that was killed took its
 %% child with it.
-ended(_Sup, _Keeper, normal) ->
+ended(_Keeper, normal) ->
     ok;
-ended(Sup, From, Reason) ->
-    case [Child || #child{keeper = Keeper} = Child <- supervisorring_children:instances(Sup),
-                   Keeper =:= From] of
-        [#child{key = Key, kind = keeper, state = running, pid = Pid}] ->
+ended(From, Reason) ->
+    case supervisorring_children:by_keeper(From) of
+        #child{key = Key, kind = keeper, state = running, pid = Pid} ->
             supervisorring_children:exited(Key, Reason),
             supervisorring_inputs:child_exited(Key, Pid);
-        [#child{kind = proxy, state = running}] ->
+        #child{kind = proxy, state = running} ->
             supervisorring_inputs:proxy_killed(From, Reason);
-        [#child{key = Key, kind = proxy}] ->
+        #child{key = Key, kind = proxy} ->
             supervisorring_children:remove(Key),
             supervisorring_inputs:report({proxy_exit, From, From, Reason});
-        [#child{state = starting} = Child] ->
+        #child{state = starting} = Child ->
             start_failed(Child, Reason);
-        [_Ended] ->
+        #child{} ->
             ok;
-        [] ->
+        undefined ->
             supervisorring_inputs:report({exit, self(), From, Reason})
     end.
 
 %% The keeper may still be in the start function, so nobody is to wait for it.
 start_failed(#child{key = Key, generation = Generation, token = Token}, Reason) ->
-    supervisorring_children:update(Key, [{#child.keeper, undefined}]),
+    supervisorring_children:set_keeper(Key, undefined),
     supervisorring_children:failed(Key, Token, Reason),
     supervisorring_inputs:child_started(Key, Generation, Token, {error, Reason}).
 

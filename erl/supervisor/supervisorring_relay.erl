@@ -131,7 +131,7 @@ stop(#relay{role = {manager, _Sup}} = Relay, Reason) ->
     case init:get_status() of
         {stopping, _} ->
             HandOverMs = supervisorring_config:leave_timeout_ms(),
-            Leave = fun() -> supervisorring_gate:leave_ring(false, HandOverMs) end,
+            Leave = fun() -> supervisorring_gate:leave_ring(stop, HandOverMs) end,
             {_, Monitor} = spawn_monitor(Leave),
             Relay#relay{leaving = {Monitor, Reason}};
         _ ->
@@ -149,7 +149,7 @@ acknowledge(_Role, _Message) ->
 
 send_ack(From, Ref) ->
     case supervisorring_port_state:get(acks, false) of
-        true -> _ = erlang:send(From, {Ref, is_up}, [noconnect, nosuspend]), ok;
+        true -> supervisorring_remote:send_unordered(From, {Ref, is_up});
         false -> ok
     end.
 

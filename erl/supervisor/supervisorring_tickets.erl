@@ -26,6 +26,7 @@
 -opaque watched() :: #watched{}.
 -export_type([key/0, ticket/0, watched/0]).
 
+%% {{Hash, Ticket}, Caller, Key}. An ordered table would take the ids 1 and 1.0 for the same key.
 -define(TICKETS, supervisorring_tickets).
 -define(SHUT, supervisorring_tickets_shut).
 -define(LENT, supervisorring_tickets_lent).
@@ -33,7 +34,7 @@
 %% Makes the tables, for the calling process.
 -spec new() -> ok.
 new() ->
-    ?TICKETS = ets:new(?TICKETS, [named_table]),
+    ?TICKETS = ets:new(?TICKETS, [named_table, ordered_set]),
     ?SHUT = ets:new(?SHUT, [named_table, protected, {read_concurrency, true}]),
     ?LENT = ets:new(?LENT, [named_table, protected, bag]),
     ok.
@@ -62,24 +63,31 @@ reopen(Key) ->
 
 -spec add(ticket(), pid(), key()) -> ok.
 add(Ticket, Caller, Key) ->
-    true = ets:insert(?TICKETS, {Ticket, Caller, Key}),
+    true = ets:insert(?TICKETS, {row_key(Key, Ticket), Caller, Key}),
     ok.
 
 -spec remove(key(), ticket()) -> ok.
 remove(Key, Ticket) ->
-    true = ets:delete(?TICKETS, Ticket),
+    true = ets:delete(?TICKETS, row_key(Key, Ticket)),
     [ets:delete_object(?LENT, Lent) || {_, Of, _} = Lent <- ets:lookup(?LENT, Key), Of =:= Ticket],
     ok.
 
 %% The callers' tickets to a child.
 -spec of_child(key()) -> [{ticket(), Caller :: pid()}].
 of_child(Key) ->
-    ets:select(?TICKETS, [{{'$1', '$2', '$3'}, [{'=:=', '$3', {const, Key}}], [{{'$1', '$2'}}]}]).
+    [{Ticket, Caller}
+     || {{_, Ticket}, Caller, Of} <- ets:match_object(?TICKETS, {row_key(Key, '_'), '_', '_'}),
+        Of =:= Key].
+
+row_key(Key, Ticket) -> {erlang:phash2(Key), Ticket}.
+
+all() -> [{Ticket, Caller, Key} || {{_, Ticket}, Caller, Key} <- ets:tab2list(?TICKETS)].
 
 %% Returns the nodes that have borrowed the child, or have one of these tickets.
 -spec nodes_of(key(), [ticket()]) -> [node()].
 nodes_of(Key, Tickets) ->
-    Callers = [Caller || Ticket <- Tickets, {_, Caller, _} <- ets:lookup(?TICKETS, Ticket)],
+    Callers = [Caller || Ticket <- Tickets,
+                         {_, Caller, _} <- ets:lookup(?TICKETS, row_key(Key, Ticket))],
     Borrowers = [Borrower || {_, _, Borrower} <- ets:lookup(?LENT, Key)],
     lists:usort([node(Pid) || Pid <- Callers ++ Borrowers]).
 
@@ -124,8 +132,7 @@ revoke(Nodes) ->
     _ = [supervisorring_remote:send(Borrower, {'$gen_cast', {give_back, Key, Ticket}}, [noconnect])
          || {Key, Ticket, Borrower} <- Lent],
     [{Key, Ticket} || {Key, Ticket, _} <- Lent] ++
-        [{Key, Ticket} || {Ticket, Caller, Key} <- ets:tab2list(?TICKETS),
-                          lists:member(node(Caller), Nodes)].
+        [{Key, Ticket} || {Ticket, Caller, Key} <- all(), lists:member(node(Caller), Nodes)].
 
 recall(Key) ->
     [begin
@@ -159,7 +166,7 @@ caller_gone(Monitor, #watched{monitors = Monitors}) ->
 %% Watches those that have had their tickets since the last sweep.
 -spec sweep(watched()) -> watched().
 sweep(#watched{seen = Seen} = Watched) ->
-    All = ets:tab2list(?TICKETS),
+    All = all(),
     Long = [Open || {Ticket, _, _} = Open <- All, is_map_key(Ticket, Seen)],
     Watching = lists:foldl(fun({Ticket, Caller, Key}, Acc) -> watch(Ticket, Caller, Key, Acc) end,
                            Watched, Long),

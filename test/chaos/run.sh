@@ -134,7 +134,7 @@ case ${1:-} in
         run_class supervisor cell
         ;;
       newcomers) run_class newcomers counter ;;
-      crashes) run_class crashes crashes ;;
+      crashes | overload) run_class "$CLASS" crashes ;;
       *)
         require_client
         require_tun

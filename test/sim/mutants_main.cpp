@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "cluster/crdt/mutation.h"
+#include "history.h"
 #include "meeting.h"
 #include "recovery_search.h"
 #include "scenario.h"
@@ -221,6 +222,31 @@ bool caught(const MeetingMutant& mutant) {
   return is_caught;
 }
 
+// The search of history.h has found these.
+struct HistoryMutant {
+  Mutation mutation;
+  const char *name, *rule, *history;
+};
+const HistoryMutant kHistoryMutants[] = {
+    {Mutation::absent_of_pair_stays, "histories: a crashed deploy", "serves",
+     "1,join,kill1,join,stop0"},
+    {Mutation::stopped_vote_stays, "histories: a deployed pair", "trace", "2,join,stop0"},
+    {Mutation::fault_is_stop, "histories: crashed applications", "one disk", "3,fault0,fault0"},
+    {Mutation::size_of_visitor_stays, "histories: a visitor's size", "trace", "3,visit"},
+    {Mutation::removal_by_name, "histories: a reused name", "joins",
+     "3,kill2,remove,join,stop1,reuse"},
+};
+
+bool caught(const HistoryMutant& mutant) {
+  current_mutation = mutant.mutation;
+  const std::string failure = judge_history(mutant.history).value_or("nothing");
+  current_mutation = Mutation::none;
+  const bool is_caught = failure.starts_with(mutant.rule) && !judge_history(mutant.history);
+  std::printf("%s: %s %s\n", mutant.name, is_caught ? "caught by" : "FAILED: the judge reports",
+              failure.c_str());
+  return is_caught;
+}
+
 }  // namespace
 
 int main(int count, char** arguments) {
@@ -238,6 +264,8 @@ int main(int count, char** arguments) {
     good = caught(mutant, count > 2 ? seeds : 0) && good;
   }
   for (const MeetingMutant& mutant : kMeetingMutants)
+    if (std::string_view(mutant.name).contains(part)) good = caught(mutant) && good;
+  for (const HistoryMutant& mutant : kHistoryMutants)
     if (std::string_view(mutant.name).contains(part)) good = caught(mutant) && good;
   return good ? 0 : 1;
 }

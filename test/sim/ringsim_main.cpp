@@ -15,6 +15,8 @@
 //   ringsim --recoveries DEPTH [--samples N]
 //                                        all sequences of an operator's steps (recovery_search.h)
 //   ringsim --recovery STEPS             one of them
+//   ringsim --histories DEPTH            all deploys, stops and crashes of a cluster (history.h)
+//   ringsim --history STEPS              one of them
 //   ringsim --meetings all|PART          all meetings of two groups (meeting.h), or some
 //   ringsim --convergence N,N,... [--plot FILE]
 //                                        a table by cluster size (convergence.h)
@@ -32,6 +34,7 @@
 
 #include "convergence.h"
 #include "forked.h"
+#include "history.h"
 #include "meeting.h"
 #include "recovery_search.h"
 #include "scenario.h"
@@ -46,13 +49,13 @@ struct Options {
   std::uint64_t seed = 1, seeds = 1;
   // From `nodes` to `most_nodes`, by the seed.
   int nodes = 0, most_nodes = 0, steps = 40, legacy = -1, beams = -1;
-  std::string kind, policy, plot, meetings;
+  std::string kind, policy, plot, meetings, history;
   std::vector<std::size_t> convergence;
   std::size_t jobs = 1;
   std::optional<std::uint64_t> kills, cut, loss;  // of --membership
   bool split = false, fresh = false, twice = false, trace = false, membership = false;
   bool serverring = false, cpp_beside_beams = false;
-  std::size_t recoveries = 0, samples = 0;
+  std::size_t recoveries = 0, samples = 0, histories = 0;
   std::optional<RecoverySteps> recovery;
 };
 
@@ -85,6 +88,7 @@ std::string text(const char* format, Values... values) {
       "[--twice] "
       "[--jobs J] [--trace] [--membership [--kills K] [--cut C] [--loss L]] [--serverring] "
       "[--recoveries DEPTH [--samples N]] [--recovery STEPS] [--meetings all|PART] "
+      "[--histories DEPTH] [--history STEPS] "
       "[--convergence N,N,... [--plot FILE]]\n",
       stderr);
   std::exit(2);
@@ -118,6 +122,8 @@ Options read(int count, char** arguments) {
     else if (word == "--membership") options.membership = true;
     else if (word == "--serverring") options.serverring = true;
     else if (word == "--recoveries") options.recoveries = number();
+    else if (word == "--histories") options.histories = number();
+    else if (word == "--history") options.history = value();
     else if (word == "--meetings") options.meetings = value();
     else if (word == "--samples") options.samples = number();
     else if (word == "--recovery") {
@@ -485,6 +491,11 @@ int print_convergence(const Options& options) {
   return std::fclose(file) == 0 ? 0 : 1;
 }
 
+int print_verdict(const std::optional<std::string>& failure) {
+  std::puts(failure ? ("FAILED: " + *failure).c_str() : "passed");
+  return failure ? 1 : 0;
+}
+
 int judge_recoveries(const Options& options) {
   const std::uint64_t seed = options.fresh ? std::random_device()() : options.seed;
   if (!options.recovery)
@@ -492,9 +503,7 @@ int judge_recoveries(const Options& options) {
 
   Recovery::Trace trace;
   if (options.trace) trace = [](const std::string& line) { std::puts(line.c_str()); };
-  const auto failure = replay_recovery(*options.recovery, trace);
-  std::puts(failure ? ("FAILED: " + *failure).c_str() : "passed");
-  return failure ? 1 : 0;
+  return print_verdict(replay_recovery(*options.recovery, trace));
 }
 
 }  // namespace
@@ -504,6 +513,8 @@ int main(int count, char** arguments) {
   if (!options.convergence.empty()) return print_convergence(options);
   if (const std::string& part = options.meetings; !part.empty())
     return search_meetings(part == "all" ? "" : part, options.jobs) ? 0 : 1;
+  if (options.histories > 0) return search_histories(options.histories) ? 0 : 1;
+  if (!options.history.empty()) return print_verdict(judge_history(options.history));
   if (options.recoveries > 0 || options.recovery) return judge_recoveries(options);
   std::signal(SIGABRT, tell_abort);
   std::vector<std::uint64_t> seeds;

@@ -58,6 +58,8 @@ SimClusterOptions cluster_options(const ScenarioOptions& life) {
     options.has_large_states = options.journals;
     options.fetches_whole = life.busy;
     options.passivate_after = life.passivate_after;
+    // In these runs, two active servers bring a member to its memory's mark.
+    if (life.seed % 7 == 6) options.memory_for_servers = 2;
     options.cluster_size = life.is_unset ? 0 : static_cast<std::size_t>(life.cluster_size);
   }
   options.has_spare = has_spare(life);

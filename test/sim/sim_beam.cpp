@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "beam_shim.h"
+#include "cluster/views/enum_atoms.h"
 #include "otp/dist/frame.h"
 #include "otp/node/ring_time.h"
 #include "sim_disk.h"
@@ -334,7 +335,7 @@ class BeamPort : public Process {
       context.send(atom(kBeamGateName), tuple(atom("execute"), order[2], order[3], order[4]));
     } else if (what == "end_start") {
       for (const auto& [pid, row] : shim_->rows)
-        if (row.token == order[2] && row.state == State::starting)
+        if (row.token == order[3] && row.state == State::starting)
           context.exit_signal(pid, atom("kill"));
     } else if (what == "exit_child") {
       if (shim_->rows.contains(order[2])) context.exit_signal(order[2], order[3]);
@@ -418,8 +419,9 @@ void make_beam(Node& node, BeamConfig config) {
   });
 }
 
-void beam_leave(ProcessContext& context, bool forget) {
-  context.send(atom(kBeamPortName), tuple(atom("leave"), Term::boolean(forget), atom("default")));
+void beam_leave(ProcessContext& context, LeaveCause cause) {
+  const Term name = enum_atom(cause, std::array{"stop", "forget", "fault"});
+  context.send(atom(kBeamPortName), tuple(atom("leave"), name, atom("default")));
 }
 
 void tell_written(Composition& composition, ProcessContext& context, StoredMap map,

@@ -35,7 +35,7 @@ struct BeamConfig {
 void make_beam(Node& node, BeamConfig config);
 
 // These run in any process of the member's node.
-void beam_leave(ProcessContext&, bool forget);
+void beam_leave(ProcessContext&, LeaveCause);
 // `result` is the number of the write, the content of `views`, or the atom `failed`.
 void beam_written(ProcessContext&, StoredMap, const Term& result);
 // The same for any composition, on its own node.

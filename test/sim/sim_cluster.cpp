@@ -295,6 +295,7 @@ CompositionConfig SimCluster::configure(const std::string& name,
   composition.syncs_checkpoints = options_.sync;
   composition.options.cluster_size = static_cast<unsigned>(options_.cluster_size);
   composition.max_paused = options_.max_paused;
+  composition.read_memory = [this, name] { return memory_of(name); };
   composition.on_ring_change.push_back(
       [view = &members_.at(name)->view](const RingChange& change) { *view = change; });
   return composition;
@@ -334,6 +335,10 @@ void SimCluster::start(const std::string& name, const std::vector<std::string>& 
 void SimCluster::bootstrap_once(const std::string& name) {
   if (!options_.partitions && std::exchange(options_.bootstraps, false))
     order(name, "cluster", {atom("bootstrap")}, [](ProcessContext&, const Term&) {});
+}
+
+ResourceUsage SimCluster::memory_of(const std::string& name) const {
+  return {.used = copies(name).size(), .limit = options_.memory_for_servers};
 }
 
 void SimCluster::restart_spare(const std::string& name) {
@@ -402,11 +407,11 @@ void SimCluster::crash(const std::string& name) {
 }
 
 // A node that is not live yet keeps this for later.
-void SimCluster::leave(const std::string& name, bool forget) {
+void SimCluster::leave(const std::string& name, LeaveCause cause) {
   net_.run(name,
-           [composition = members_.at(name)->composition.get(), forget](ProcessContext& context) {
-             if (composition) composition->leave(context, forget);
-             else beam_leave(context, forget);
+           [composition = members_.at(name)->composition.get(), cause](ProcessContext& context) {
+             if (composition) composition->leave(context, cause);
+             else beam_leave(context, cause);
            });
 }
 

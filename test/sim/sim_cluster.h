@@ -64,7 +64,8 @@ struct SimClusterOptions {
   bool has_spare = false;         // C nodes also run a supervisor without children.
   bool bootstraps = true;         // Without `partitions`, the first member that starts is told to.
   bool has_conflict = true;       // The C++ counters merge their states.
-  bool beams_have_classes = false;  // Their servers on demand are C++ objects too.
+  bool beams_have_classes = false;       // Their servers on demand are C++ objects too.
+  std::uint64_t memory_for_servers = 0;  // So many fill a member's memory. 0: it is not known.
 };
 
 inline constexpr const char* kSupervisor = "counters";
@@ -116,14 +117,18 @@ class SimCluster {
     options_.partitions = setting;
     bootstrap_ = how;
   }
+  void set_cluster_size(std::size_t size) { options_.cluster_size = size; }
   // Likewise. A release defines which static children there are, and one field of their specs.
   struct Release {
     int first_child = 1;
     int shutdown_ms = 2000;
   };
   void set_release(Release release) { release_ = release; }
-  void crash(const std::string& name);                       // as by SIGKILL
-  void leave(const std::string& name, bool forget = false);  // as by SIGTERM
+  void crash(const std::string& name);                        // as by SIGKILL
+  void leave(const std::string& name, bool forget = false) {  // as by SIGTERM
+    leave(name, forget ? LeaveCause::forget : LeaveCause::stop);
+  }
+  void leave(const std::string& name, LeaveCause);
   bool runs(const std::string& name) const { return members_.contains(name); }
   const SimClusterOptions& options() const { return options_; }
   std::vector<std::string> running() const;
@@ -247,6 +252,7 @@ class SimCluster {
 
   Term specs() const;
   SupervisorDefinition definition() const;
+  ResourceUsage memory_of(const std::string& name) const;
   void bootstrap_once(const std::string& name);
   void start_source();
   void answer_definitions();

@@ -48,6 +48,7 @@ sr_ringsim(ringsim_bank_slice EVERY 3 ARGS --class bank --seed 1 --seeds 3)
 sr_ringsim(ringsim_durable EVERY 3 ARGS --class durable --seed 1 --seeds 30)
 sr_ringsim(ringsim_disasters EVERY 3 ARGS --class disasters --seed 1 --seeds 24)
 sr_ringsim(ringsim_recoveries EVERY 3 ARGS --recoveries 4 --samples 200)
+sr_ringsim(ringsim_histories EVERY 3 ARGS --histories 4)
 sr_ringsim(ringsim_meetings EVERY 3 ARGS --meetings all)
 sr_ringsim(ringsim_lasting EVERY 3 ARGS --class lasting --seed 1 --seeds 20)
 
@@ -126,7 +127,8 @@ add_subdirectory(sim/fuzz)
 # libraries. If one is missing here, its mutant survives and the test fails.
 set(mutants_of_ring cluster/gossip/membership cluster/gossip/ring_records)
 set(mutants_of_others api/calls/call cluster/crdt/lww_set cluster/views/candidates
-  cluster/views/electorate cluster/views/next_view cluster/views/views cluster/views/lineage
+  cluster/views/autopilot cluster/views/electorate cluster/views/next_view
+  cluster/views/views cluster/views/lineage
   cluster/views/view_leader cluster/views/cluster_identity cluster/views/cluster_relations
   placement/handoff/source
   placement/manager/child_manager placement/manager/holders placement/watches/disk_witness

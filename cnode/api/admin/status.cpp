@@ -90,6 +90,12 @@ Term servers_sent_back_of(const SupervisorState& sup, Instant now) {
   return Term::map({{atom("id"), last->id}, {atom("text"), binary(failure_summary(last->reason))}});
 }
 
+// The list is empty or has one id, since any term may be an id.
+Term refused_of(const SupervisorState& sup) {
+  const auto id = sup.manager ? sup.manager->handoffs().refused_child() : std::nullopt;
+  return id ? list({*id}) : Term::nil();
+}
+
 Term status_of(const SupervisionState& state, const SupervisorState& sup, Instant now) {
   const auto count = [](std::size_t n) { return Term::unsigned_integer(n); };
   const PlacementReport::Status moves =
@@ -121,6 +127,7 @@ Term status_of(const SupervisionState& state, const SupervisorState& sup, Instan
        {atom("restarting"), count(failures.restarting)},
        {atom("quarantined"), count(failures.quarantined)},
        {atom("failures"), Term::list(std::move(failures.listed))},
+       {atom("refused"), refused_of(sup)},
        {atom("sent_back"), sent_back_of(state, sup)},
        {atom("servers_sent_back"), servers_sent_back_of(sup, now)},
        {atom("missing_code"), sup.missing_code},
@@ -228,8 +235,11 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
     peers.emplace_back(node,
                        peer.hello ? peer.hello->kind : atom(peer.legacy ? "legacy" : "unknown"));
   std::vector<Term> left;
-  std::ranges::copy_if(state.ring.nodes(), std::back_inserter(left),
-                       [&](const Term& node) { return state.peers.has_left(node); });
+  for (const Term& node : state.ring.nodes())
+    if (!state.ring.is_up(node) && node != state.ring.self() &&
+        (state.peers.stops_gracefully(node) ||
+         state.identity.voters().marks.stopped.contains(node)))
+      left.push_back(node);
   std::vector<Term> drained, cordoned;
   for (const Term& node : state.draining.in_effect())
     (state.draining.is_cordoned(node) ? cordoned : drained).push_back(node);

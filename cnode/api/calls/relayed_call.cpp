@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "supervision/supervisor/sup_request.h"
 #include "worker/server/call_format.h"
 #include "worker/server/wall_time.h"
 
@@ -47,6 +48,10 @@ bool is_past_deadline(const Term& message, WallMs now) {
 
 void activate_and_call(ProcessContext& context, const RelayArguments& relayed,
                        const RpcDone& done) {
+  // A request that a partition has held back would run after the later ones of its caller. If only
+  // the clocks differ, the caller still waits, and makes the call itself.
+  if (is_past_deadline(relayed.request, wall_ms(context))) return done(encoded(relay::Unsent{}));
+
   const Instant deadline = context.time().now + relayed.timeout;
   const auto activated = [=](ProcessContext& own, const CallResult& answer) {
     const Term value = answer.ok ? answer.value : Term();
@@ -57,9 +62,6 @@ void activate_and_call(ProcessContext& context, const RelayArguments& relayed,
     // Only the caller's own node would notice that another member has been declared down.
     const Term& pid = value[1];
     if (pid.node() != own.node_name()) return done(encoded(relay::Unsent{}));
-
-    // A request that a partition has held back would run after the later ones of its caller. If
-    // only the clocks differ, the caller still waits, and makes the call itself.
     if (is_past_deadline(relayed.request, wall_ms(own))) return done(encoded(relay::Unsent{}));
 
     const Duration left = std::max(Duration{}, deadline - own.time().now);
@@ -68,8 +70,8 @@ void activate_and_call(ProcessContext& context, const RelayArguments& relayed,
                done(encoded(relay::Called{result, relay::Called::Instance{pid}}));
              });
   };
-  context.call(tuple(relayed.supervisor, context.node_name()), tuple(atom("activate"), relayed.id),
-               {relayed.timeout}, activated);
+  context.call(tuple(relayed.supervisor, context.node_name()),
+               activation(context, relayed.id, deadline), {relayed.timeout}, activated);
 }
 
 relay::Outcome outcome_of_failed_relay(const Term& failure) {

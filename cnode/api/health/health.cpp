@@ -8,13 +8,14 @@
 #include <utility>
 
 #include "api/health/phrases.h"
+#include "cluster/member/resources.h"
 #include "otp/term/failure_summary.h"
 #include "otp/util/streak.h"
 
 namespace supervisorring {
 namespace {
 
-constexpr std::int64_t kMiB = 1 << 20, kWarningPercent = 80;
+constexpr std::int64_t kMiB = 1 << 20;
 
 // A part of a status. Whatever is missing reads as empty, 0 or false.
 struct StatusPart {
@@ -44,6 +45,13 @@ struct StatusPart {
   }
   std::vector<std::string> texts() const {
     return std::ranges::to<std::vector>(items() | std::views::transform(&StatusPart::text));
+  }
+  // It takes #{used, limit}.
+  bool is_low() const {
+    const auto amount = [this](const char* key) {
+      return static_cast<std::uint64_t>((*this)[key].number());
+    };
+    return ResourceUsage{amount("used"), amount("limit")}.share() >= kLowResourceShare;
   }
   bool has(const Term& element) const {
     return term.is_list() && std::ranges::count(term.elements(), element) > 0;
@@ -161,21 +169,22 @@ void HealthAssessment::check_disk_space() {
                std::to_string(size / kMiB) + " MiB left; free some space or enlarge it");
 }
 
-// The usage is that of the cgroup without its page cache, and the lowest enclosing limit counts.
+// The usage is that of the cgroup or the machine, without the page cache.
 void HealthAssessment::check_memory() {
   const StatusPart memory = status_["resources"]["memory_bytes"];
   const std::int64_t used = memory["used"].number() / kMiB, limit = memory["limit"].number() / kMiB;
-  if (limit == 0 || 100 * used < kWarningPercent * limit) return;
+  if (!memory.is_low()) return;
   degraded("low_memory", node_ + " is running out of memory",
-           "its container uses " + std::to_string(used) + " of " + std::to_string(limit) +
-               " MiB; set max_active, lower passivate_after, add members, or raise the limit");
+           "its container or machine uses " + std::to_string(used) + " of " +
+               std::to_string(limit) +
+               " MiB, so idle servers are passivated early; add members or memory");
 }
 
 void HealthAssessment::check_tables() {
   const auto check = [this](const std::string& resource, const char* cause, const char* remedy) {
     const StatusPart usage = status_["resources"][resource];
     const std::int64_t used = usage["used"].number(), limit = usage["limit"].number();
-    if (limit == 0 || 100 * used < kWarningPercent * limit) return;
+    if (!usage.is_low()) return;
     degraded(cause, node_ + " is running out of " + resource,
              std::to_string(used) + " of " + std::to_string(limit) + " " + resource +
                  " are in use; " + remedy);
@@ -330,6 +339,11 @@ void HealthAssessment::check_children(const StatusPart& supervisor) {
   else if (supervisor["checks_code"].is())
     routine("joining", "is checking its code for " + name,
             "the node does not know yet whether it has the code for the children of " + name);
+  for (const StatusPart& id : supervisor["refused"].items())
+    not_serving("children_refused", "cannot start the children of " + name,
+                "child " + to_text(id.term, 300) + " of " + name +
+                    " runs on another member, and neither it nor any other has started here; "
+                    "this node's log says why");
   if (const StatusPart back = supervisor["servers_sent_back"]; back.term.is_map())
     degraded("children_sent_back", "Servers of " + name + " have gone back to a BEAM",
              "server " + to_text(back["id"].term, 300) + " of " + name + " cannot run on " + node_ +

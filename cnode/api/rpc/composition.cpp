@@ -96,7 +96,7 @@ struct Composition::Impl {
   void may_join(ProcessContext&, std::vector<Term> members, NanoRingHooks::MayJoin then);
   void guard_said(ProcessContext&, const Result<bool>&);
   void define_functions();
-  void leave(ProcessContext&, bool forget);
+  void leave(ProcessContext&, LeaveCause);
   RpcFunction answer_leave();
   Term status(ProcessContext&) const;
 
@@ -143,6 +143,7 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
     supervision.state()->policy.note_lone_past();
   supervision.state()->connected.set_mode(config.join_mode);
   supervision.state()->settings.nano_ring = &nano_ring;
+  supervision.state()->memory_watch.set_source(config.read_memory);
   start_maps();
   if (config.has_files) watch_disk();
   supervision.state()->faults.set_build(config.build);
@@ -154,7 +155,7 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
   if (config.port) {
     port = std::make_unique<PortSupervision>(
         node, supervision, config.port,
-        [this](ProcessContext& context, bool forget) { leave(context, forget); });
+        [this](ProcessContext& context, LeaveCause cause) { leave(context, cause); });
     if (config.remote_classes != nullptr)
       port->use_worker_processes(*config.remote_classes,
                                  WorkerProcesses::HasLibraries{config.has_libraries},
@@ -217,7 +218,7 @@ void Composition::Impl::flush() const {
 Supervision::Top Composition::Impl::top() {
   return {config.top_intensity, [this](ProcessContext& context, const std::string& why) {
             gave_up = NodeEnd{ExitStatus::top_intensity, why};
-            leave(context, false);
+            leave(context, LeaveCause::fault);
           }};
 }
 
@@ -366,13 +367,13 @@ RpcFunction Composition::Impl::answer_leave() {
     context.log(LogLevel::notice, forget ? "this node is asked to leave and to forget the ring"
                                          : "this node is asked to leave");
     done(atom("ok"));
-    leave(context, forget);
+    leave(context, forget ? LeaveCause::forget : LeaveCause::stop);
   };
 }
 
-void Composition::Impl::leave(ProcessContext& context, bool forget) {
-  is_told_to_forget = is_told_to_forget || forget;
-  nano_ring.leave(context, forget ? Membership::Forget::yes : Membership::Forget::no);
+void Composition::Impl::leave(ProcessContext& context, LeaveCause cause) {
+  is_told_to_forget = is_told_to_forget || cause == LeaveCause::forget;
+  nano_ring.leave(context, cause);
 }
 
 Term Composition::Impl::status(ProcessContext& context) const {
@@ -414,7 +415,7 @@ Composition::~Composition() = default;
 Result<bool> Composition::define(SupervisorDefinition definition) {
   return impl_->supervision.define(std::move(definition));
 }
-void Composition::leave(ProcessContext& context, bool forget) { impl_->leave(context, forget); }
+void Composition::leave(ProcessContext& context, LeaveCause cause) { impl_->leave(context, cause); }
 void Composition::looked_up(ProcessContext& context, std::vector<Term> members) {
   impl_->nano_ring.looked_up(context, std::move(members));
 }

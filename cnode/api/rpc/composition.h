@@ -10,6 +10,7 @@
 
 #include "cluster/crdt/broken_invariant.h"
 #include "cluster/gossip/membership.h"
+#include "cluster/member/nano_ring.h"
 #include "cluster/member/requests.h"
 #include "cluster/member/resources.h"
 #include "cluster/member/supervisor_definition.h"
@@ -62,6 +63,7 @@ struct CompositionConfig {
   bool has_files = false;  // Composition::views_written() will be called
   bool is_behind = false;  // the file `behind` exists
   bool syncs_specs = false, syncs_checkpoints = false;  // They are acknowledged from the disks.
+  ReadMemory read_memory = [] { return ResourceUsage{}; };
   ReadSystemResources system_resources = [] { return SystemResources{}; };
   // Returns why the HTTP port is not open, or "".
   SharedFunction<std::string()> http_error = [] { return std::string(); };
@@ -92,7 +94,7 @@ class Composition {
   // Before node.start(). Error: the name is defined already.
   Result<bool> define(SupervisorDefinition);
   // On the node's thread. A second call changes nothing.
-  void leave(ProcessContext&, bool forget);
+  void leave(ProcessContext&, LeaveCause);
   // The same: NanoRing has it.
   void looked_up(ProcessContext&, std::vector<Term> members);
   // The same: the disk has written the list of children up to this number.

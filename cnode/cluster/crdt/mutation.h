@@ -49,8 +49,13 @@ enum class Mutation {
   production_merges,  // a cluster that was bootstrapped gets no lineage
   age_alone,          // a cluster with data yields to an older one that is empty
   copies_found,       // copies of the voters begin a cluster by themselves
-  serve_before_restore,  // a cluster that a restore has founded serves at once
-  join_strangers,        // a node without `join` joins those of another application
+  serve_before_restore,   // a cluster that a restore has founded serves at once
+  join_strangers,         // a node without `join` joins those of another application
+  absent_of_pair_stays,   // a pair admits a third voter beside one that is down
+  stopped_vote_stays,     // one of three voters keeps its vote after a graceful stop
+  fault_is_stop,          // a stop after a fault counts as a graceful one
+  size_of_visitor_stays,  // a cluster_size outlasts the members that have set it
+  removal_by_name,        // a disk is taken for removed if its new name has been
 };
 
 #ifdef SUPERVISORRING_MUTANTS

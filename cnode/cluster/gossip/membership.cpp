@@ -435,7 +435,7 @@ void Membership::start(Time time) {
     records_.resume();
     return become_member("it replaces a program that has died", time);
   }
-  if (is_removed() && !joins()) {
+  if (is_removed() && obeys_earlier_removal()) {
     sets_changed("according to the ring file", time);
     return tell_removed("the ring file says that it was removed");
   }
@@ -443,6 +443,13 @@ void Membership::start(Time time) {
   sets_changed(config_.ring_file ? "according to the ring file" : "since it has started", time);
   candidates_.wait_for_ever(joins() && !may_start_alone());
   begin_asking(time);
+}
+
+// A removal applies to a disk. One that is new under this name has not been meant.
+bool Membership::obeys_earlier_removal() const {
+  const Term name = config_.facts ? config_.facts->node : Term();
+  const bool is_renamed = name.is_atom() && name != me_.self && !mutated(Mutation::removal_by_name);
+  return !joins() && !is_renamed;
 }
 
 bool Membership::may_start_alone() const {
@@ -655,7 +662,7 @@ void Membership::enter_when_allowed(Time time) {
 }
 
 void Membership::enter(Time time) {
-  if (is_removed() && !joins())
+  if (is_removed() && obeys_earlier_removal())
     return tell_removed("another member removed it (del_node) while it was away");
   me_.phase = Phase::entering;
   confirming_ = false;
@@ -689,7 +696,7 @@ void Membership::confirmed(const LwwSet* up, Time time) {
 void Membership::become_member(const std::string& why, Time time) {
   me_.phase = Phase::member;
   me_.settled = true;
-  records_.persist_format();
+  records_.persist_facts();
   candidates_.clear();
   knock_at_.reset();
   gossip_at_ = time.now + kGossipInterval;

@@ -142,6 +142,7 @@ class Membership {
   // asking, guarding, entering
   bool joins() const { return config_.looks_up || !config_.join.empty(); }
   bool may_start_alone() const;
+  bool obeys_earlier_removal() const;
   bool is_removed() const {
     return me_.nodes.contains(me_.self) && !me_.nodes.is_member(me_.self) &&
            !me_.has_departed(me_.self);

@@ -61,7 +61,9 @@ Result<RingFacts> read_ring_facts(std::string_view content) {
   if (term->is_tagged("supervisorring", 3) && (*term)[1].as_int64() == 1 && (*term)[2].is_map()) {
     const Term* format = (*term)[2].find("hash_format");
     if (format != nullptr && (format->as_int64() == 25 || format->as_int64() == 26)) {
-      return RingFacts{hash_format_of_otp(static_cast<int>(*format->as_int64()))};
+      const Term* const node = (*term)[2].find("node");
+      return RingFacts{hash_format_of_otp(static_cast<int>(*format->as_int64())),
+                       node != nullptr ? *node : Term()};
     }
   }
   return Error{std::string(kRingFactsFileName) +
@@ -71,7 +73,8 @@ Result<RingFacts> read_ring_facts(std::string_view content) {
 
 std::string write_ring_facts(const RingFacts& facts) {
   return "{supervisorring, 1, #{hash_format => " +
-         std::to_string(otp_of_hash_format(facts.format)) + "}}.\n";
+         std::to_string(otp_of_hash_format(facts.format)) +
+         (facts.node.is_atom() ? ", node => " + to_text(facts.node) : "") + "}}.\n";
 }
 
 }  // namespace supervisorring

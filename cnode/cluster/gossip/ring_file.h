@@ -2,7 +2,8 @@
 //
 // `ring` holds term_to_binary(node_set), as NanoRing writes it, so legacy members and ours can
 // start from each other's. `ring.supervisorring` holds what nano_ring has no place for, as text:
-// {supervisorring, 1, #{hash_format => 25}}. An error says what is wrong with a file.
+// {supervisorring, 1, #{hash_format => 25, node => 'a@h'}}. An error says what is wrong with a
+// file.
 #pragma once
 
 #include <optional>
@@ -28,6 +29,8 @@ Bytes write_ring_file(const LwwSet& nodes, const MapSetForm& form, HashFormat fo
 
 struct RingFacts {
   HashFormat format;
+  Term node = {};  // the name under which this disk was last a member, or [] before release 0.11
+  bool operator==(const RingFacts&) const = default;
 };
 
 Result<RingFacts> read_ring_facts(std::string_view content);

@@ -20,7 +20,7 @@ RingRecords::RingRecords(MemberState& me, const HashAgreement& hashing,
     nodes_in_file_ = config.ring_file->nodes.version();
     file_form_ = config.ring_file->form;
   }
-  if (config.facts) format_in_file_ = config.facts->format;
+  facts_in_file_ = config.facts;
 }
 
 void RingRecords::resume() {
@@ -72,7 +72,7 @@ void RingRecords::persist_nodes() {
 }
 
 void RingRecords::format_changed() {
-  persist_format();
+  persist_facts();
   const HashFormat format = hashing_.format();
   if (std::exchange(format_, format) != format) {
     me_.log(Level::notice, "children are placed with the hash format of OTP " +
@@ -82,12 +82,12 @@ void RingRecords::format_changed() {
   publish();
 }
 
-// A format that is only assumed is not written down: it may turn out otherwise.
-void RingRecords::persist_format() {
-  const HashFormat format = hashing_.format();
-  if (hashing_.source() == FormatSource::none || format_in_file_ == format) return;
-  me_.emit(Persist{kRingFactsFileName, write_ring_facts({format})});
-  format_in_file_ = format;
+// The name changes only once the disk is a member under it.
+void RingRecords::persist_facts() {
+  const Term before = facts_in_file_ ? facts_in_file_->node : Term();
+  const RingFacts facts{hashing_.format(), me_.settled ? me_.self : before};
+  if (std::exchange(facts_in_file_, facts) != facts)
+    me_.emit(Persist{kRingFactsFileName, write_ring_facts(facts)});
 }
 
 void RingRecords::partitions_are(PartitionPolicy policy) {

@@ -23,7 +23,7 @@ class RingRecords {
   const std::vector<Term>& last_changed() const { return last_changed_; }
 
   void format_changed();
-  void persist_format();
+  void persist_facts();
   void majority_is(Majority majority) { majority_ = majority, publish(); }
   void partitions_are(PartitionPolicy);
   void exclude(Exclusion);
@@ -55,7 +55,7 @@ class RingRecords {
 
   std::optional<std::uint64_t> nodes_in_file_;  // a version of node_set
   MapSetForm file_form_;
-  std::optional<HashFormat> format_in_file_;
+  std::optional<RingFacts> facts_in_file_;
   HashFormat format_;  // as last recorded
   std::optional<Shown> shown_;
   bool minority_ = false;

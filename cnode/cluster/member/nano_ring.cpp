@@ -48,7 +48,7 @@ struct NanoRing::Shared {
   PostBox box;                         // work for the process, from others on the node
   std::unique_ptr<Membership> core;    // null before the process has started
   NanoRingProcess* process = nullptr;  // the same
-  bool forgets = false;
+  std::optional<LeaveCause> leaves = {};
 };
 
 class NanoRingProcess : public Process {
@@ -60,7 +60,7 @@ class NanoRingProcess : public Process {
   void handle_message(ProcessContext&, const Term& message) override;
   void ended(ProcessContext&, const Term& reason) override;
 
-  void leave(ProcessContext&, Membership::Forget);
+  void leave(ProcessContext&, LeaveCause);
   // Gives the core an input, performs its effects and sets the timer.
   void input(ProcessContext&, const SharedFunction<void(Membership&, Time)>&);
 
@@ -86,8 +86,7 @@ class NanoRingProcess : public Process {
   std::deque<membership::Effect> pending_;
   bool performing_ = false;
   bool removed_ = false;
-  bool tell_removed_ = false;  // when all effects are performed
-  bool leaving_ = false;
+  bool tell_removed_ = false;                         // when all effects are performed
   std::vector<std::pair<Term, Term>> shared_points_;  // what has been warned of
 };
 
@@ -119,9 +118,11 @@ void NanoRingProcess::handle_message(ProcessContext& context, const Term& messag
 
 void NanoRingProcess::ended(ProcessContext&, const Term&) { shared_->box.close(); }
 
-void NanoRingProcess::leave(ProcessContext& context, Membership::Forget forget) {
-  if (std::exchange(leaving_, true)) return;
-  shared_->forgets = forget == Membership::Forget::yes;
+void NanoRingProcess::leave(ProcessContext& context, LeaveCause cause) {
+  if (shared_->leaves) return;
+  shared_->leaves = cause;
+
+  const Membership::Forget forget{cause == LeaveCause::forget};
   input(context, [&](Membership& core, Time now) { core.begin_leave(forget, now); });
   auto finish = [this](ProcessContext& later) {
     input(later, [](Membership& core, Time now) { core.finish_leave(now); });
@@ -150,7 +151,7 @@ void NanoRingProcess::input(ProcessContext& context,
   if (shared_->hooks.sets_changed) tell_sets(context);
   if (!std::exchange(tell_removed_, false)) return;
   if (shared_->hooks.removed) return shared_->hooks.removed(context);
-  leave(context, Membership::Forget::yes);
+  leave(context, LeaveCause::forget);
 }
 
 void NanoRingProcess::tell_sets(ProcessContext& context) {
@@ -263,13 +264,14 @@ NanoRing::NanoRing(MembershipConfig config, RingView& view, NanoRingHooks hooks)
     : shared_(std::make_shared<Shared>(
           Shared{std::move(config), view, std::move(hooks), {}, nullptr, nullptr})) {}
 
-bool NanoRing::forgets() const { return shared_->forgets; }
+bool NanoRing::forgets() const { return shared_->leaves == LeaveCause::forget; }
+bool NanoRing::has_failed() const { return shared_->leaves == LeaveCause::fault; }
 
 const Membership* NanoRing::membership() const { return shared_->core.get(); }
 
-void NanoRing::leave(ProcessContext& from, Membership::Forget forget) {
-  shared_->box.put(from, [shared = shared_, forget](ProcessContext& context) {
-    shared->process->leave(context, forget);
+void NanoRing::leave(ProcessContext& from, LeaveCause cause) {
+  shared_->box.put(from, [shared = shared_, cause](ProcessContext& context) {
+    shared->process->leave(context, cause);
   });
 }
 

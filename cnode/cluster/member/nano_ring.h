@@ -25,6 +25,12 @@ struct NodeEnd {
   std::string why;
 };
 
+enum class LeaveCause : std::uint8_t {
+  stop,    // SIGTERM, System.stop or leave
+  forget,  // for good
+  fault,   // The application has crashed, or a supervisor has given up.
+};
+
 // Called in the context of 'Elixir.NanoRing'. Call each `then` once, in that context too. A hook
 // need not be set: its default is named.
 struct NanoRingHooks {
@@ -62,7 +68,7 @@ class NanoRing : public PeerTopic {
   // joining members learn the ring's hash format.
   void add_to(Node&);
   // From any process of the node. A second call changes nothing.
-  void leave(ProcessContext&, Membership::Forget);
+  void leave(ProcessContext&, LeaveCause);
   // From any process too. The function runs in the process 'Elixir.NanoRing'.
   void input(ProcessContext& from, SharedFunction<void(Membership&, Time)>);
   // These are inputs of Membership.
@@ -79,6 +85,8 @@ class NanoRing : public PeerTopic {
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   // This member leaves for good.
   bool forgets() const;
+  // It leaves after a fault.
+  bool has_failed() const;
   // Null before the node has started.
   const Membership* membership() const;
 

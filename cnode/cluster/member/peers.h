@@ -2,13 +2,13 @@
 #pragma once
 
 #include <optional>
-#include <unordered_set>
+#include <unordered_map>
 #include "cluster/gossip/partition.h"
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/peer_kind.h"
 #include "cluster/member/peer_messages.h"
 #include "cluster/member/release.h"
-#include "cluster/views/view.h"
+#include "cluster/views/promise.h"
 #include "otp/util/ordered_table.h"
 #include "supervisorring/time.h"
 
@@ -23,6 +23,7 @@ struct PeerInfo {
   Term monitor;                      // of its supervisorring_peer
   bool has_no_such_process = false;  // the monitor says so
   bool leaving = false;              // it hands its children over
+  bool has_failed = false;           // It does so after a fault, and not on request.
   Term key;                          // that it was told, see PeerHello
   Term store = {};                   // as Database::name() gives it, or [] for the embedded store
   ReleaseNumber release = kThisRelease;
@@ -47,7 +48,8 @@ struct PeerInfo {
 struct Peers {
   const RingView& ring;
   OrderedTable<Term, PeerInfo> connected = {};
-  std::unordered_set<Term> left = {};  // members that said so and are not connected any more
+  // These members have said that they leave, and are not connected any more.
+  std::unordered_map<Term, Stopping> left = {};
 
   auto* find(this auto& peers, const Term& node) {
     const auto it = peers.connected.find(node);
@@ -57,6 +59,12 @@ struct Peers {
   bool has_left(const Term& node) const {
     const PeerInfo* const known = find(node);
     return !ring.is_up(node) && (known ? known->leaving : left.contains(node));
+  }
+  // It has said that it leaves, on request.
+  bool stops_gracefully(const Term& node) const {
+    if (const PeerInfo* const known = find(node)) return known->leaving && !known->has_failed;
+    const auto gone = left.find(node);
+    return gone != left.end() && gone->second == Stopping::gracefully;
   }
   // It runs this program, as this node does, as it has said, or as its place in the view shows.
   bool is_ours(const Term& node, const View* view) const {

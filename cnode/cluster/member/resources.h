@@ -20,6 +20,9 @@ struct ResourceUsage {
   }
 };
 
+// From this share on, health warns, and a member passivates servers for their memory.
+inline constexpr double kLowResourceShare = 0.8;
+
 // A BEAM and its port program have limits of their own, and either may be reached first.
 inline ResourceUsage fuller_of(ResourceUsage a, ResourceUsage b) {
   return a.limit == 0 || b.share() > a.share() ? b : a;
@@ -34,10 +37,11 @@ struct VmResources {
 struct SystemResources {
   ResourceUsage descriptors;
   ResourceUsage disk_bytes;                  // of the file system that has the data directory
-  ResourceUsage memory_bytes = {};           // of the container
+  ResourceUsage memory_bytes = {};           // of the container, or else of the machine
   std::vector<std::string> superseded = {};  // folders that take space, and that nobody has read
 };
 // It must not block.
 using ReadSystemResources = SharedFunction<SystemResources()>;
+using ReadMemory = SharedFunction<ResourceUsage()>;
 
 }  // namespace supervisorring

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "cluster/crdt/mutation.h"
-#include "cluster/views/autopilot.h"
 
 namespace supervisorring {
 
@@ -93,11 +92,6 @@ MissingVoters find_missing(Voters& voters, const Promises& promises, const ViewR
       missing.replaced.insert(node);
   }
   return missing;
-}
-
-NodeSet without(NodeSet nodes, const NodeSet& others) {
-  for (const Term& node : others) nodes.erase(node);
-  return nodes;
 }
 
 // Tells whether the members may go on without a command.
@@ -207,15 +201,15 @@ Voters continued_voters(Voters voters, const Promises& promises, const ViewRules
     warnings.push_back(listing(foreign) +
                        " come from another ring: the guarantees of quorum do "
                        "not cover children that ran in both");
+
+  const Intentions intentions = intentions_of(promises, rules.beams);
+  voters = with_current_marks(std::move(voters), intentions, rules.voters);
   // Until then, a quorum of the new set alone may lack a write.
   if (voters.changing() && !is_change_over(voters, promises, rules)) return voters;
   voters.previous.clear();
   voters.previous_tie_breaker = Term();
   record_replicas(voters, promises);
-  Intentions intentions = intentions_of(promises, rules.beams);
-  intentions.failing = rules.failing;
-  intentions.left = rules.left;
-  return next_change(voters, intentions, rules.removed).value_or(voters);
+  return next_change(voters, intentions, rules.voters).value_or(voters);
 }
 
 Result<Voters> founded_voters(Founding founding, const Promises& promises, const ViewRules& rules) {

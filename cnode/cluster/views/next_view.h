@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "cluster/views/autopilot.h"
 #include "cluster/views/lineage.h"
-#include "cluster/views/promise.h"
 
 namespace supervisorring {
 
@@ -18,16 +18,14 @@ struct ViewRules {
   NodeSet nodes;                       // all members of the ring, up or not, by gossip
   std::int64_t new_ring = 1;           // the identity of the ring, if this view founds it
   ViewNumber last = ViewNumber::none;  // the leader's
-  NodeSet synced;   // the members that have caught up in it, and have that on their disks
-  NodeSet removed;  // from the ring, by an operator
-  NodeSet beams;    // see Intentions
+  NodeSet synced;  // the members that have caught up in it, and have that on their disks
+  VoterFacts voters;
+  NodeSet beams;  // see Intentions
   // When these members last ended, their disks lacked writes that were acknowledged from memory.
   NodeSet behind;
   std::int64_t unused_ring = 0;  // The leader has founded it, and has not been active yet.
-  NodeSet failing = {};          // see Intentions
   bool is_founded = false;       // A view of the leader's cluster has been active.
   bool syncs = false;            // Writes are acknowledged from the disks.
-  NodeSet left = {};             // see Intentions
   bool keeps_states = true;      // Without that, a lost disk takes no state with it.
 };
 

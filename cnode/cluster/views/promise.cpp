@@ -9,6 +9,8 @@ namespace supervisorring {
 namespace {
 
 constexpr std::array kFoundings{"allowed", "manual", "forbidden", "resumed", "ordered"};
+// Release 0.10 has a boolean here, and takes any other atom for false.
+constexpr std::array kStoppings{"false", "true", "fault"};
 
 }  // namespace
 
@@ -25,7 +27,7 @@ Term to_term(const Promise& promise) {
                              Term::boolean(promise.retires)};
   if (!is_short)
     elements.push_back(tuple(id_term(promise.replica), Term::boolean(promise.is_copy),
-                             Term::boolean(promise.stops),
+                             enum_atom(promise.stop, kStoppings),
                              Term::unsigned_integer(promise.cluster_size),
                              enum_atom(promise.founding, kFoundings), to_term(promise.forced_out)));
   return Term::tuple(std::move(elements));
@@ -46,7 +48,7 @@ Promise read_promise(const Term& term) {
   const Term& more = term[6];
   promise.replica = ReplicaId{more[0].to_int64()};
   promise.is_copy = more[1].is_atom("true");
-  promise.stops = more[2].is_atom("true");
+  promise.stop = read_enum<Stopping>(more[2], kStoppings);
   promise.cluster_size = read_cluster_size(more[3]);
   promise.founding = read_enum<Founding>(more[4], kFoundings);
   promise.forced_out = read_nodes(more[5]);

@@ -18,6 +18,12 @@ enum class Founding : std::uint8_t {
   ordered,    // by an operator. It also lets copies of the voters begin a cluster
 };
 
+enum class Stopping : std::uint8_t {
+  no,
+  gracefully,   // by SIGTERM, System.stop or leave
+  after_fault,  // It hands its children off, but nobody has asked for the stop.
+};
+
 struct Promise {
   ViewNumber installed = ViewNumber::none;  // its last view, which it may know only from its disk
   // It has every write that was acknowledged from memory up to this view. none: it has restarted.
@@ -30,7 +36,7 @@ struct Promise {
   // Without a replica id, as in a ring without voters, a promise lacks this group of fields.
   ReplicaId replica = ReplicaId::none;
   bool is_copy = false;  // its data directory has been copied since its last view
-  bool stops = false;    // gracefully
+  Stopping stop = Stopping::no;
   std::size_t cluster_size = 0;
   Founding founding = Founding::allowed;
   NodeSet forced_out;  // the voters that an operator has removed through this member

@@ -5,6 +5,7 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/views/autopilot.h"
 #include "cluster/views/electorate.h"
 #include "supervisorring/time.h"
 
@@ -16,7 +17,7 @@ struct Disks {
   bool are_synced = false;  // Writes wait for them.
   bool is_down = false;     // This member's disk fails or hangs.
   NodeSet behind;           // See ViewRules.
-  NodeSet failing;          // See Intentions.
+  NodeSet failing;          // See VoterFacts.
 };
 
 // What the rest of the member knows.
@@ -31,15 +32,20 @@ struct Surroundings {
   Epoch highest_epoch = Epoch::none;  // in the store
   std::size_t cluster_size = 0;       // as expected by the user; 0: unknown
   std::int64_t new_ring = 1;          // see ViewRules
-  NodeSet removed;                    // likewise
-  bool stops = false;
+  NodeSet removed;                    // see VoterFacts
+  Stopping stop = Stopping::no;
   bool stands_down = false;  // it is in a minority, and has forgotten who holds which child
-  NodeSet left;              // see Intentions
+  NodeSet left;              // see VoterFacts
+  VoterMarks overdue;        // likewise
   Electorate electorate;
   Disks disks;
   bool keeps_states = true;  // see ViewRules
   NodeSet hidden;            // These are no candidates, even if they answer probes (links.h).
   NodeSet lease_holders;     // This member has granted them a read lease, which still runs.
+
+  VoterFacts voter_facts() const {
+    return {.removed = removed, .failing = disks.failing, .left = left, .overdue = overdue};
+  }
 };
 
 struct Send {

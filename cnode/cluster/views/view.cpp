@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <iterator>
 #include <ranges>
 
 namespace supervisorring {
@@ -9,6 +10,8 @@ namespace supervisorring {
 namespace {
 
 constexpr std::int64_t kMaxRingWeight = 16;
+// A mark follows the replicas as a further entry of its voter. Release 0.10 reads only the first.
+constexpr std::int64_t kStoppedMark = -1, kNewcomerMark = -2;
 
 void expect_shape(bool holds, const char* what) {
   if (!holds) throw BadTerm(std::string("expected ") + what);
@@ -34,7 +37,32 @@ std::set<Term, Precedes> read_atom_set(const Term& term, const char* what) {
   return atoms;
 }
 
+Term replicas_and_marks(const Voters& voters) {
+  std::vector<Term> entries;
+  for (const auto& [node, replica] : voters.replicas)
+    entries.push_back(tuple(node, id_term(replica)));
+
+  for (const auto& [node, replica] : voters.replicas) {
+    if (voters.marks.stopped.contains(node)) entries.push_back(tuple(node, integer(kStoppedMark)));
+    if (voters.marks.newcomers.contains(node))
+      entries.push_back(tuple(node, integer(kNewcomerMark)));
+  }
+  return Term::list(std::move(entries));
+}
+
 }  // namespace
+
+NodeSet without(const NodeSet& nodes, const NodeSet& others) {
+  NodeSet rest;
+  std::ranges::set_difference(nodes, others, std::inserter(rest, rest.end()), precedes);
+  return rest;
+}
+
+NodeSet common(const NodeSet& nodes, const NodeSet& others) {
+  NodeSet both;
+  std::ranges::set_intersection(nodes, others, std::inserter(both, both.end()), precedes);
+  return both;
+}
 
 const RingWeight* find_weight(const std::vector<RingWeight>& weights, const Term& supervisor) {
   const auto weight =
@@ -116,7 +144,7 @@ Term to_term(const Voters& voters) {
   std::vector<Term> elements{integer(voters.ring), to_term(voters.stamp), to_term(voters.current),
                              to_term(voters.previous)};
   if (!voters.replicas.empty())
-    elements.push_back(tuple(to_term(voters.replicas), voters.tie_breaker,
+    elements.push_back(tuple(replicas_and_marks(voters), voters.tie_breaker,
                              voters.previous_tie_breaker,
                              Term::unsigned_integer(voters.cluster_size)));
   return Term::tuple(std::move(elements));
@@ -168,6 +196,10 @@ Voters read_voters(const Term& term) {
                 read_nodes(term[3])};
   if (term.is_tuple(4)) return voters;
   voters.replicas = read_replicas(term[4][0]);
+  for (const Term& entry : term[4][0].elements()) {
+    if (entry[1] == integer(kStoppedMark)) voters.marks.stopped.insert(entry[0]);
+    if (entry[1] == integer(kNewcomerMark)) voters.marks.newcomers.insert(entry[0]);
+  }
   voters.tie_breaker = term[4][1];
   voters.previous_tie_breaker = term[4][2];
   voters.cluster_size = read_cluster_size(term[4][3]);

@@ -22,6 +22,9 @@ namespace supervisorring {
 using NodeSet = std::set<Term, Precedes>;
 using SupervisorSet = std::set<Term, Precedes>;
 
+NodeSet without(const NodeSet& nodes, const NodeSet& others);
+NodeSet common(const NodeSet& nodes, const NodeSet& others);
+
 // The supervisors that a view concerns (amendments.h).
 using ViewScope = std::optional<SupervisorSet>;
 inline constexpr std::nullopt_t kAllSupervisors = std::nullopt;
@@ -53,6 +56,13 @@ enum class ReplicaId : std::int64_t { none = 0 };
 // Without `cluster_size`, the voters shrink to the smallest number that tolerates a failure.
 inline constexpr std::size_t kDefaultLeastVoters = 3;
 
+// What a stop of a voter means for its vote depends on these (autopilot.h).
+struct VoterMarks {
+  NodeSet stopped = {};    // They are stopping or have stopped, gracefully.
+  NodeSet newcomers = {};  // They have got their votes lately, and have replaced nobody yet.
+  bool operator==(const VoterMarks&) const = default;
+};
+
 // The members of which a quorum has to be in a view, under the policy `quorum`.
 struct Voters {
   std::int64_t ring = 0;                // chosen by the founder; 0: there are no voters
@@ -63,7 +73,8 @@ struct Voters {
   // What follows is missing in the files of release 0.3, and beside a member that keeps all.
   std::map<Term, ReplicaId, Precedes> replicas;
   Term tie_breaker, previous_tie_breaker;  // []: the first name. A rename does not move it
-  std::size_t cluster_size = 0;            // as the members last gave it; 0: unknown
+  std::size_t cluster_size = 0;            // as the members of that view have set it, or 0
+  VoterMarks marks = {};                   // Release 0.10 reads past them, and drops them.
 
   bool exist() const { return ring != 0; }
   bool changing() const { return !previous.empty(); }

@@ -58,14 +58,17 @@ void ViewLeader::start_over() {
 
 // A member whose disk is slow or fails holds up no change, as long as a quorum has synced.
 void ViewLeader::change_voters(const Member& member) {
-  Voters now = identity_.voters();
-  if (proposal_ || !now.exist() || member.view->members.front().node != self_) return;
+  const Voters& stored = identity_.voters();
+  if (proposal_ || !stored.exist() || member.view->members.front().node != self_) return;
 
-  if (now.cluster_size == 0) now.cluster_size = intentions_.cluster_size;
-  intentions_.failing = member.around.disks.failing;
-  intentions_.left = member.around.left;
-  const auto joint = now.changing() ? now : next_change(now, intentions_, member.around.removed);
-  if (joint && joint->has_quorum(synced_)) is_renewal_asked_ = true;
+  const VoterFacts facts = member.around.voter_facts();
+  Voters now = with_current_marks(stored, intentions_, facts);
+  // The record lacks the size beside a member without a replica id.
+  now.cluster_size = intentions_.cluster_size;
+  const auto joint = now.changing() ? now : next_change(now, intentions_, facts);
+  // A later leader could not tell that the newcomers' marks are overdue.
+  if ((joint && joint->has_quorum(synced_)) || now.marks.newcomers != stored.marks.newcomers)
+    is_renewal_asked_ = true;
 }
 
 void ViewLeader::propose(const Member& member) {
@@ -124,14 +127,12 @@ ViewRules ViewLeader::rules_for(const Member& member) const {
           .new_ring = around.new_ring,
           .last = member.last,
           .synced = synced_,
-          .removed = around.removed,
+          .voters = around.voter_facts(),
           .beams = around.electorate.beams_among(proposal_->members),
           .behind = around.disks.behind,
           .unused_ring = has_been_active ? 0 : founded_ring_,
-          .failing = around.disks.failing,
           .is_founded = identity_.record().cluster != ClusterId::none,
           .syncs = around.disks.are_synced,
-          .left = around.left,
           .keeps_states = around.keeps_states};
 }
 

@@ -35,7 +35,7 @@ void Views::observe(views::Surroundings around) {
   for (const Term& supervisor : differences(around.weights, around_.weights)) renew(supervisor);
   if (around.retires != around_.retires || around.takes_part != around_.takes_part ||
       around.stands_down != around_.stands_down ||
-      (identity_.uses_voters() && around.stops != around_.stops))
+      (identity_.uses_voters() && around.stop != around_.stop))
     outdate();
   // A refused view may succeed with other members, so the back-off starts over.
   if (around.up != around_.up || around.nodes != around_.nodes) refusals_ = 0;
@@ -320,7 +320,7 @@ Promise Views::own_promise(ViewNumber leader_knows, const ViewScope& scope) cons
           .retires = around_.retires,
           .replica = record.replica,
           .is_copy = record.directory != identity_.facts().environment.directory,
-          .stops = around_.stops,
+          .stop = around_.stop,
           .cluster_size = around_.cluster_size,
           .founding = identity_.founding(),
           .forced_out = forced_out_,

@@ -7,6 +7,7 @@
 
 #include "otp/supervisor/lost_child.h"
 #include "otp/term/failure_summary.h"
+#include "otp/util/steps.h"
 
 namespace supervisorring {
 
@@ -156,6 +157,7 @@ void Supervisor::answer_terminated(Child& child) {
 // ---- exits ----------------------------------------------------------------------------------
 
 void Supervisor::give_pid(Seq seq, Child& child, const Term& pid) {
+  has_run_plain_child_ = has_run_plain_child_ || !child.spec->is_on_demand();
   child.pid = pid;
   by_pid_.add(pid.hash(), children_.number_of(seq));
 }
@@ -483,21 +485,34 @@ std::optional<Term> Supervisor::id_of(const Term& pid) const {
 }
 
 void Supervisor::for_each(const SharedFunction<void(const View&)>& visit) const {
+  steps_taken += children_.size();
   for (auto it = children_.rbegin(); it != children_.rend(); ++it) visit(view_of(*it));
+}
+
+void Supervisor::for_some(std::size_t count, std::size_t round,
+                          const SharedFunction<void(const View&)>& visit) const {
+  children_.for_some(count, round, [&](const Children::Item& item) { visit(view_of(item)); });
+}
+
+Term Supervisor::listed(const Child& child) {
+  const char* const idle = child.state == ChildState::restarting ? "restarting" : "undefined";
+  return tuple(child.spec->id, child.has_process() ? child.pid : atom(idle),
+               to_term(child.spec->type), child.spec->modules);
 }
 
 Term Supervisor::which_children() const {
   std::vector<Term> out;
   out.reserve(children_.size());
-  for (auto it = children_.rbegin(); it != children_.rend(); ++it) {
-    const Child& child = it->second;
-    if (child.starts_first()) continue;
-    const Term pid = child.has_process()
-                         ? child.pid
-                         : atom(child.state == ChildState::restarting ? "restarting" : "undefined");
-    out.push_back(tuple(child.spec->id, pid, to_term(child.spec->type), child.spec->modules));
-  }
+  steps_taken += children_.size();
+  for (auto it = children_.rbegin(); it != children_.rend(); ++it)
+    if (!it->second.starts_first()) out.push_back(listed(it->second));
   return Term::list(std::move(out));
+}
+
+std::optional<Term> Supervisor::which_child(const Term& id) const {
+  const Children::Item* const item = find_item(id);
+  if (item == nullptr || item->second.starts_first()) return std::nullopt;
+  return listed(item->second);
 }
 
 Term Supervisor::count_children() const {

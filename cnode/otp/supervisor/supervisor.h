@@ -217,10 +217,16 @@ class Supervisor {
   std::size_t size() const { return children_.size(); }
   std::size_t active() const { return by_pid_.size(); }
   std::size_t starting() const { return by_token_.size(); }  // or restarting
+  // Tells whether a child that is no server on demand has ever run in this table.
+  bool has_run_plain_child() const { return has_run_plain_child_; }
   // Newest first, as which_children lists them.
   void for_each(const SharedFunction<void(const View&)>&) const;
+  // Visits about `count` children, which are spread over the table. `round` varies the choice.
+  void for_some(std::size_t count, std::size_t round,
+                const SharedFunction<void(const View&)>&) const;
   Term which_children() const;
-  Term count_children() const;  // OTP's proplist
+  std::optional<Term> which_child(const Term& id) const;  // its element of that list
+  Term count_children() const;                            // OTP's proplist
 
  private:
   enum class StartKind : std::uint8_t { first, restart, on_call };
@@ -282,6 +288,7 @@ class Supervisor {
   Child* find_child(const Term& id);
   Child& add_child(Seq, const SharedSpec& spec);
   static Busy& make_busy(Child&);
+  static Term listed(const Child&);
   static View view_of(const Children::Item&);
   void erase_child(Seq);
   void give_pid(Seq, Child&, const Term& pid);
@@ -348,6 +355,7 @@ class Supervisor {
   std::optional<Term> stop_reason_;
   SupEndCause cause_ = SupEndCause::stopped;
   bool ended_ = false;
+  bool has_run_plain_child_ = false;
   bool tracks_ = false;
   Changes changes_;
   RecentChanges recent_;

@@ -116,6 +116,14 @@ class SeqTable {
       std::erase_if(order_, [](const Place& place) { return place.number == kErased; });
   }
 
+  // Visits all records if there are at most `count`, and otherwise about as many at even steps.
+  // The next `round` visits the records beside those.
+  void for_some(std::size_t count, std::size_t round, const auto& visit) const {
+    const std::size_t step = std::max<std::size_t>((size() + count - 1) / count, 1);
+    for (std::size_t at = round % step; at < order_.size(); at += step)
+      if (order_[at].number != kErased) visit(items_[order_[at].number]);
+  }
+
   std::uint32_t number_of(Seq seq) const { return known(seq); }
   Item& by_number(std::uint32_t number) { return items_[number]; }
   const Item& by_number(std::uint32_t number) const { return items_[number]; }

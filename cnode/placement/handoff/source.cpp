@@ -323,6 +323,7 @@ void Source::finish(Handoff& handoff, Instant now) {
   outcomes_.push_back(handoff.failed.value_or(
       Outcome{plan.id, plan.target, plan.purpose, now - handoff.began, std::nullopt}));
   outcomes_.back().is_fallback = plan.is_fallback;
+  outcomes_.back().on_demand = plan.on_demand;
   outcomes_.back().cut_replies = handoff.owes_replies && !handoff.failed;
   awaiting_replies_.erase(plan.id);
   if (handoff.admitted) {
@@ -401,6 +402,12 @@ void Source::handle_refused(Handoff& handoff, const Term& why, Instant now) {
     handoff.failed->declined = why[1];
   }
   const std::string text = why.is_binary() ? std::string(why.bytes()) : to_text(why, 200);
+  if (const Plan& plan = handoff.plan;
+      why.is_binary() && handoff.phase == Phase::offered && !handoff.failed) {
+    handoff.failed =
+        Outcome{plan.id, plan.target, plan.purpose, now - handoff.began, "refused: " + text};
+    handoff.failed->is_refused = true;
+  }
   fail(handoff, "refused: " + text, why.is_atom(), now);
 }
 

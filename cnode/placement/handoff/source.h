@@ -108,6 +108,8 @@ struct Outcome {
   bool cut_replies = false;   // the server has moved with deferred replies open
   bool is_undefined = false;  // the target's code lacks this static child
   bool is_fallback = false;   // as in its plan
+  bool is_refused = false;    // its start has failed on the target
+  bool on_demand = false;     // as in its plan
   Term declined = {};         // the Reason of the owner's {declined, Reason}, or []
 };
 

@@ -97,7 +97,12 @@ void Target::done(const Ticket& ticket, const Done& done) {
   if (found == handoffs_.end() || found->second.number != ticket.number) return;
   Handoff& handoff = found->second;
   if (handoff.phase == Phase::opening) return;
-  if (done.error) return abort(ticket.id, Term::binary(*done.error));
+  if (done.error) {
+    const bool was_starting = handoff.phase == Phase::preparing && !handoff.merges;
+    abort(ticket.id, Term::binary(*done.error));
+    if (was_starting) arrivals_.back().start_error = done.error;
+    return;
+  }
   if (handoff.phase == Phase::preparing) {
     handoff.phase = Phase::prepared;
     handoff.pid = done.instance.pid;

@@ -47,6 +47,7 @@ class Target {
     Term id, source;
     bool arrived;
     bool gives_way = false;  // The instance here has lost a merge. It is paused, and has to end.
+    std::optional<std::string> start_error = {};  // of its candidate
   };
 
   explicit Target(Effects& effects) : effects_(effects) {}

@@ -33,6 +33,14 @@ bool ChildHandoffs::may_hand_off(const Term& id) const {
          parts_.children.running(id);
 }
 
+std::optional<Term> ChildHandoffs::refused_child() const {
+  if (!local() || local()->has_run_plain_child()) return std::nullopt;
+  // The holders are unknown for a moment in each new view.
+  for (const Term& id : refused_here_)
+    if (!parts_.holders.are_known() || parts_.holders.find(id)) return id;
+  return std::nullopt;
+}
+
 // ---- inputs ----------------------------------------------------------------------------------
 
 void ChildHandoffs::deliver(const Term& node, const handoff::Message& message, Instant now) {
@@ -52,6 +60,7 @@ void ChildHandoffs::supervisor_ended(Instant now) {
   out_.abandon_all("the supervisor is being restarted", now);
   in_.abandon_all(atom("supervisor_restarting"));
   out_.forget_all();
+  refusals_ = {};
 }
 
 void ChildHandoffs::abandon_all(const std::string& why, Instant now) {
@@ -63,6 +72,7 @@ void ChildHandoffs::abandon_all(const std::string& why, Instant now) {
 void ChildHandoffs::peer_gone(const Term& node, Instant now) {
   out_.interrupted(node, now);
   in_.interrupted(node);
+  refusals_.forget(node);
 }
 
 void ChildHandoffs::peer_reconnected(const Term& node, Instant now) {
@@ -148,6 +158,8 @@ void ChildHandoffs::begin_due(Instant now) {
   if (parts_.holders.are_known() && !parts_.status.stands_down)
     while (const auto id = schedule_.next_review()) review_instance(*id, now);
   out_.admit_queued(now);
+  if (!parts_.declarations.is_cordoned())
+    for (const Term& id : refusals_.take_due(now)) schedule_.queue_move(id);
   begin_moves(now);
 }
 
@@ -209,6 +221,15 @@ void ChildHandoffs::hand_off(const Term& id, const Term& target, Instant now) {
                                  .tell = Failure::Tell::late,
                                  .cause = Failure::Cause::store},
                                 now);
+  // A member that has to give all its children away cannot wait for its turns.
+  if (parts_.members.ring()->has(self()) && !parts_.children.running(id)->spec.is_on_demand())
+    if (const auto why = refusals_.hold_back(id, target, now)) {
+      if (parts_.retries.find(id) != nullptr) return;
+      return parts_.retries.later(
+          {id, to_text(target) + " is offered one child at a time, since it has " + *why,
+           Failure::Tell::late},
+          now);
+    }
 
   if (parts_.holders.are_recorded())
     parts_.declarations.hold_for(id, *parts_.children.find(id)->owner);
@@ -272,6 +293,7 @@ void ChildHandoffs::conclude(const handoff::Outcome& outcome, Instant now) {
   // The source has left such an instance paused. The end of a replay may change its standing.
   const bool is_stale = outcome.failure && parts_.saved->standing(id) == Standing::stale;
   schedule_.trials().conclude(outcome);
+  if (!is_local && !outcome.on_demand) refusals_.conclude(outcome, now);
   if (outcome.cut_replies)
     parts_.effects.report(SupReport::Level::notice, id,
                           " has moved with deferred replies open, so those calls run again or exit "
@@ -496,6 +518,12 @@ Term ChildHandoffs::objection_to_commit(const Term& source, const Term& id) {
              : atom("not_owner");
 }
 
+// A supervisor that has got the flag `on_demand` may still have listed children.
+bool ChildHandoffs::is_server(const Term& id) const {
+  const KnownChild* const child = parts_.children.find(id);
+  return local()->flags().on_demand && (child == nullptr || !child->wanted);
+}
+
 void ChildHandoffs::conclude(const handoff::Target::Arrival& arrival) {
   fallback_views_.erase(arrival.id);
   if (arrival.gives_way) {
@@ -506,6 +534,10 @@ void ChildHandoffs::conclude(const handoff::Target::Arrival& arrival) {
   }
 
   schedule_.review(arrival.id);
+  if (local() == nullptr || local()->has_run_plain_child()) refused_here_.clear();
+  else if (arrival.start_error && !is_server(arrival.id) && refused_here_.insert(arrival.id).second)
+    parts_.effects.report(SupReport::Level::error, arrival.id,
+                          " stays on " + to_text(arrival.source) + ": " + *arrival.start_error);
   if (!arrival.arrived) return;
 
   parts_.holders.remove(arrival.source, arrival.id);

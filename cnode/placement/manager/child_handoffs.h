@@ -12,6 +12,7 @@
 #include "placement/manager/declarations.h"
 #include "placement/manager/endings.h"
 #include "placement/manager/handoff_schedule.h"
+#include "placement/manager/refusals.h"
 
 namespace supervisorring {
 
@@ -70,6 +71,10 @@ class ChildHandoffs {
   void open_arrivals();
   void claim_lost(const Term& id, Instant now);
 
+  // Returns a plain child that runs elsewhere and has failed to start here, unless this member has
+  // started another one.
+  std::optional<Term> refused_child() const;
+
   // ---- progress ---------------------------------------------------------------------------------
   struct Progress {
     std::vector<handoff::Outcome> outcomes;
@@ -115,6 +120,7 @@ class ChildHandoffs {
   void admit_as_fallback(const handoff::Target::Offered&);
   void admit_merge(const handoff::Target::Offered&, const Term& pid);
   Term objection_to_commit(const Term& source, const Term& id);
+  bool is_server(const Term& id) const;
   void conclude(const handoff::Target::Arrival&);
 
   void review_instance(const Term& id, Instant now);
@@ -126,6 +132,8 @@ class ChildHandoffs {
   handoff::Source& out_ = parts_.open.out;
   handoff::Target& in_ = parts_.open.in;
   HandoffSchedule schedule_{parts_.members, out_, parts_.starts.limit()};
+  Refusals refusals_;                      // by the other members
+  std::unordered_set<Term> refused_here_;  // until a plain child has started here
   IsNative native_;
   SharedFunction<bool(const Term& pid)> is_heavy_;
   SharedFunction<bool(const Term& node)> can_fall_back_;

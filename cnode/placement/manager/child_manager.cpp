@@ -12,6 +12,8 @@ namespace {
 // this late.
 constexpr Duration kSweep = std::chrono::milliseconds(50);
 
+const std::string kInMinority = "this side is a minority";
+
 }  // namespace
 
 // ---- inputs: what there is --------------------------------------------------------------------
@@ -24,7 +26,7 @@ ChildManager::ChildManager(Term supervisor, Term self, std::uint64_t first_move)
 void ChildManager::attach(const Supervisor* local, Instant now) {
   children_.attach(local);
   names_.look_at_all();
-  followed_until_ = 0;
+  followed_until_ = dropped_until_ = 0;
   if (local) return replan(now, true);
   handoffs_.supervisor_ended(now);
   starts_.forget_starting();
@@ -159,6 +161,7 @@ void ChildManager::ring_changed(std::shared_ptr<const Ring> up, std::shared_ptr<
 void ChildManager::stand_down(bool down, Instant now) {
   if (std::exchange(status_.stands_down, down) == down || !down) return;
   starts_.forget_waiting();
+  drop(Dropping::all, kInMinority, now);
   pump(now);
 }
 
@@ -169,24 +172,33 @@ void ChildManager::keep_children(bool keep, Instant now) {
   else replan(now, false);
 }
 
-void ChildManager::drop_all(const std::string& why, Instant now) {
+void ChildManager::drop(Dropping which, const std::string& why, Instant now) {
   retries_.clear();
   handoffs_.abandon_all(why, now);
   if (!local()) return;
+
   // An instance that is starting may serve a request before it is terminated. A server on demand
   // has saved all that it has acknowledged.
-  const auto drop = [&](const Term& id, bool may_have_state) {
+  const auto remove = [&](const Term& id, bool may_have_state) {
     if (endings_.is_deposed(id)) return;
     if (may_have_state && !local()->flags().on_demand && !saved_->has_state(id))
       effects_.add(handoff::Dropped{id, why});
     endings_.remove_entry(id);
   };
-  local()->for_each([&](const Supervisor::View& view) {
+  const auto remove_instance = [&](const Supervisor::View& view) {
     const bool retires = open_.out.contains(view.spec.id);
     if (view.state != Supervisor::ChildState::down && !retires)
-      drop(view.spec.id, view.state != Supervisor::ChildState::stopping);
-  });
-  for (const Term& id : starts_.starting()) drop(id, true);
+      remove(view.spec.id, view.state != Supervisor::ChildState::stopping);
+  };
+
+  const RecentChanges& changes = local()->recent_changes();
+  std::vector<Term> changed;
+  if (which == Dropping::all || !changes.since(dropped_until_, changed))
+    local()->for_each(remove_instance);
+  dropped_until_ = changes.count();
+  for (const Term& id : changed)
+    if (const auto view = local()->find(id)) remove_instance(*view);
+  for (const Term& id : starts_.starting()) remove(id, true);
 }
 
 void ChildManager::peer_is(const Term& node, PeerKind kind, Instant now) {
@@ -365,7 +377,7 @@ void ChildManager::end_requested(const Term& id, Instant now) {
 }
 
 void ChildManager::pump(Instant now) {
-  if (status_.stands_down) drop_all("this side is a minority", now);
+  if (status_.stands_down) drop(Dropping::changed, kInMinority, now);
   children_.absorb_changes();
   follow_table(now);
   pump_directory(now);
@@ -439,7 +451,7 @@ void ChildManager::await_view(Instant now) {
 }
 
 void ChildManager::fence(Instant now) {
-  drop_all("this member was declared down", now);
+  drop(Dropping::all, "this member was declared down", now);
   pump(now);
 }
 

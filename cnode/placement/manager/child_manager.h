@@ -163,7 +163,8 @@ class ChildManager {
   void release_if_gone(const Term& id, Instant now);
   void follow_passivation(const Term& id, Instant now);
   void run_retries(Instant now);
-  void drop_all(const std::string& why, Instant now);
+  enum class Dropping : bool { all, changed };
+  void drop(Dropping, const std::string& why, Instant now);
   void pump(Instant now);
   void pump_handoffs(Instant now);
 
@@ -196,6 +197,7 @@ class ChildManager {
   ChildRoutes routes_{{status_, members_, children_, open_, endings_, starts_, retries_, holders_,
                        declarations_, saved_}};
   std::uint64_t followed_until_ = 0;  // of the local supervisor's recent changes
+  std::uint64_t dropped_until_ = 0;   // likewise, while it stands down
   Instant next_sweep_{};
 };
 

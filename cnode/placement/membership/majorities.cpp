@@ -56,8 +56,15 @@ Majority Majorities::majority_beside_database() const {
   const Voters recent = voters_beside_database();
   if (recent.has_quorum(up) && 2 * up.size() > recent.least()) return Majority::present;
 
-  const NodeSet all(ring_.nodes().begin(), ring_.nodes().end());
+  const NodeSet all = without({ring_.nodes().begin(), ring_.nodes().end()}, stopped_names());
   return majority_of(parts_.electorate.electorate().voters_among(all, parts_.views.view()), up);
+}
+
+NodeSet Majorities::stopped_names() const {
+  NodeSet names;
+  for (const Term& node : ring_.nodes())
+    if (!ring_.is_up(node) && parts_.peers.stops_gracefully(node)) names.insert(node);
+  return names;
 }
 
 // Nothing fences here, so only a C node that has said so loses its vote.
@@ -82,6 +89,23 @@ bool Majorities::leaves_for_good() const {
   return parts_.settings.nano_ring != nullptr && parts_.settings.nano_ring->forgets();
 }
 
+Stopping Majorities::stopping() const {
+  if (!ring_.leaving()) return Stopping::no;
+  const NanoRing* const gossip = parts_.settings.nano_ring;
+  return gossip != nullptr && gossip->has_failed() ? Stopping::after_fault : Stopping::gracefully;
+}
+
+// The time without a quorum does not count, since no stopped voter could have come back in it.
+bool Majorities::age_marks(Instant now) {
+  if (marks_ != voters().marks || !has_quorum()) {
+    marks_ = voters().marks;
+    marks_since_ = now;
+  }
+
+  const VoterMarks overdue = now - marks_since_ >= kVoterMarksLast ? marks_ : VoterMarks{};
+  return std::exchange(overdue_marks_, overdue) != overdue;
+}
+
 bool Majorities::is_needed_as_voter() const {
   const Views& views = parts_.views;
   const View* const view = views.view();
@@ -93,11 +117,7 @@ bool Majorities::is_needed_as_voter() const {
   if (leaves_for_good()) return votes || voters().changing();
   // Whether it keeps its vote is settled by a view that knows of its stop.
   if (!votes) return views.phase() == Views::Phase::installed;
-
-  NodeSet may_vote = view->nodes();
-  may_vote.insert(voters().current.begin(), voters().current.end());
-  const bool may_shrink = may_vote.size() > voters().least() || voters().cluster_size == 0;
-  return voters().changing() || (may_shrink && !views.progress().is_stable);
+  return voters().changing() || !views.progress().is_stable;
 }
 
 // ---- the gossip ------------------------------------------------------------------------------
@@ -134,7 +154,11 @@ void Majorities::forget_departed(ProcessContext& context, const OwnerResolver& r
   NodeSet kept = parts_.views.view()->nodes();
   for (const Term& node : ring_.nodes())
     if (voters().includes(node) || parts_.view_peers.knows_views(node)) kept.insert(node);
-  const NodeSet gone = departures_.gone(kept, size, context.time().now);
+  NodeSet gone = departures_.gone(kept, size, context.time().now);
+  // Beside a database the names take the place of the voters, and later members would count these.
+  if (parts_.identity.policy() == PartitionPolicy::quorum && parts_.settings.has_database &&
+      size == 0)
+    gone.merge(without(stopped_names(), kept));
   if (gone.empty() || !resolver.all_are_ours()) return;
 
   const Term message = tuple(atom("departed"), to_term(gone));

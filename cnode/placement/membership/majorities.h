@@ -42,6 +42,11 @@ class Majorities {
   // This member leaves, and the voters still need it to agree on that.
   bool is_needed_as_voter() const;
   bool leaves_for_good() const;
+  Stopping stopping() const;
+
+  // Returns true if overdue_marks() has changed.
+  bool age_marks(Instant now);
+  const VoterMarks& overdue_marks() const { return overdue_marks_; }
 
   void observe_departures(Instant now);
   // Tells the gossip if this member's side has won or lost the majority.
@@ -56,11 +61,14 @@ class Majorities {
  private:
   Majority majority_beside_legacy() const;
   Majority majority_beside_database() const;
+  NodeSet stopped_names() const;
   const Voters& voters() const { return parts_.identity.voters(); }
 
   const RingView& ring_;
   const Parts parts_;
   Departures departures_;
+  VoterMarks marks_, overdue_marks_;
+  Instant marks_since_{};
   std::optional<Majority> announced_;
 };
 

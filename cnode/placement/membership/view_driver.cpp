@@ -113,8 +113,9 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) cons
       .cluster_size = settings_.cluster_size(identity_.policy()),
       .new_ring = view_peers_.new_ring(context.time().wall),
       .removed = removed_members(settings_, identity_),
-      .stops = ring_.leaving(),
+      .stop = majorities_.stopping(),
       .stands_down = ring_.minority(),
+      .overdue = majorities_.overdue_marks(),
       .disks = disk_.watched,
       .keeps_states = stores_->records.has_disk(),
       .hidden = NodeSet(ring_.hidden().begin(), ring_.hidden().end()),
@@ -128,7 +129,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) cons
   for (const Term& node : view_peers_.nodes())
     if (!view_peers_.is_apart(node)) around.reachable.insert(node);
   for (const Term& voter : identity_.voters().current)
-    if (peers_.has_left(voter)) around.left.insert(voter);
+    if (peers_.stops_gracefully(voter)) around.left.insert(voter);
 
   around.weights.reserve(supervisors_.by_name.size());
   for (const auto& [name, sup] : supervisors_)
@@ -165,6 +166,7 @@ void ViewDriver::refresh(ProcessContext& context) {
   if (has_switched && identity_.uses_voters())
     for (const Term& node : claims_.nodes()) stores_->refresh_peer(context, node);
   majorities_.observe_departures(context.time().now);
+  majorities_.age_marks(context.time().now);
 
   // A member that has just joined a cluster meets its replicas before it promises anything.
   if (!claims_.is_announced()) perform_effects(context);
@@ -310,7 +312,9 @@ void ViewDriver::tick(ProcessContext& context) {
   view_peers_.prune();
   observe_situation();
   // The last member of one cluster may disconnect when it is down already.
-  if (identity_.state() == ClusterIdentity::State::undecided) refresh(context);
+  if (majorities_.age_marks(context.time().now) ||
+      identity_.state() == ClusterIdentity::State::undecided)
+    refresh(context);
   if (!claims_.is_announced()) perform(context);
   if (is_active()) majorities_.forget_departed(context, *resolver_);
 }

@@ -74,6 +74,7 @@ class Router {
   using AwaitsState = SharedFunction<bool(const Term& id, Instant)>;
   void set_awaits_state(AwaitsState awaits) { awaits_state_ = std::move(awaits); }
   void retry(ProcessContext&);
+  std::size_t waiting() const { return waiting_.size(); }
   bool has_waiting() const { return !waiting_.empty(); }
   // Counts the requests that wait here, or for another member's answer.
   std::size_t open() const { return waiting_.size() + *forwarded_; }

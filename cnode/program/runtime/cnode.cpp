@@ -276,8 +276,9 @@ void CNode::Impl::complete(CompositionConfig& config) {
 void CNode::Impl::leave(bool forget) {
   if (program == nullptr) return;
   leaving = true;
-  in_node(
-      [this, forget](ProcessContext& context) { program->composition().leave(context, forget); });
+  in_node([this, forget](ProcessContext& context) {
+    program->composition().leave(context, forget ? LeaveCause::forget : LeaveCause::stop);
+  });
 }
 
 void CNode::Impl::node_started() {

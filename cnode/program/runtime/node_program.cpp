@@ -151,6 +151,7 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.directory = kept.directory;
   composition.store_record = std::move(kept.store_record);
   composition.has_files = true;
+  composition.read_memory = [] { return os::memory_usage(); };
   composition.system_resources = [this] { return sampler_.latest(); };
   composition.http_error = [this] { return http_error_; };
   composition.make_worker_probe = [this](std::int64_t os_pid) { return probes_.make(os_pid); };

@@ -33,7 +33,7 @@ void ResourceSampler::start(std::string directory) {
     std::condition_variable_any pause;
     while (!stop.stop_requested()) {
       SystemResources sample{.disk_bytes = disk_bytes_of(directory),
-                             .memory_bytes = os::container_memory(),
+                             .memory_bytes = os::memory_usage(),
                              .superseded = superseded_folders(directory)};
       // A node that was started on a folder to read it has left its lock there.
       std::erase_if(sample.superseded, [](const std::string& folder) {

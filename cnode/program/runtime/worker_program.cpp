@@ -108,7 +108,6 @@ ExitStatus run_worker_process(const std::vector<std::string>& libraries,
                               const std::string& log_level) {
   become_port();
   ::pthread_atfork(nullptr, nullptr, close_port_in_fork);
-  os::volunteer_for_oom_kill();
   install_fault_handler();
   usable_cores_of_node() = os::usable_cores();
   const auto level = parse_log_level(log_level);

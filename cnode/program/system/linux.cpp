@@ -223,6 +223,18 @@ ResourceUsage container_memory(const std::string& root) {
   return fullest;
 }
 
+ResourceUsage memory_usage(const std::string& root) {
+  const std::string info = read_proc_file(root + "/proc/meminfo");
+  const auto bytes = [&](const char* key) -> std::uint64_t {
+    return std::strtoull(line_after(info, key).value_or("").c_str(), nullptr, 10) << 10;
+  };
+  const std::uint64_t total = bytes("MemTotal:");
+
+  const ResourceUsage container = container_memory(root);
+  if (total == 0 || (container.limit > 0 && container.limit <= total)) return container;
+  return {.used = total - std::min(bytes("MemAvailable:"), total), .limit = total};
+}
+
 std::int64_t resident_bytes() {
   const std::string pages = read_proc_file("/proc/self/statm");
   const std::int64_t resident = std::strtoll(pages.c_str() + (pages.find(' ') + 1), nullptr, 10);
@@ -295,8 +307,6 @@ void limit_backoff(int socket) {
 void set_timer_slack(std::chrono::nanoseconds slack) { ::prctl(PR_SET_TIMERSLACK, slack.count()); }
 
 void die_with_parent() { ::prctl(PR_SET_PDEATHSIG, SIGKILL); }
-
-void volunteer_for_oom_kill() { std::ofstream("/proc/self/oom_score_adj") << 1000; }
 
 void tune_allocator() {
 #ifdef __GLIBC__

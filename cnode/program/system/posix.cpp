@@ -58,6 +58,7 @@ std::optional<std::string> file_identity(const std::string& path) {
 
 std::string network_namespace_id() { return {}; }
 ResourceUsage container_memory(const std::string& /*root*/) { return {}; }
+ResourceUsage memory_usage(const std::string& /*root*/) { return {}; }
 ResourceUsage descriptors_of(pid_t /*process*/) { return {}; }
 std::int64_t resident_bytes() { return 0; }
 std::uint64_t private_bytes_of(pid_t /*process*/) { return 0; }
@@ -80,7 +81,6 @@ void set_pipe_size(int /*pipe*/, int /*bytes*/) {}
 void limit_backoff(int /*socket*/) {}
 void set_timer_slack(std::chrono::nanoseconds /*slack*/) {}
 void die_with_parent() {}
-void volunteer_for_oom_kill() {}
 void tune_allocator() {}
 void ignore_name_service_modules() {}
 

@@ -40,6 +40,8 @@ ResourceUsage descriptors_of(pid_t process);
 // Returns the memory of the enclosing cgroup that is closest to its limit, without the page cache,
 // which the kernel gives back. A test passes a folder that has its own proc and sys.
 ResourceUsage container_memory(const std::string& root = "");
+// Returns the same, or the memory of the machine if no cgroup has a lower limit.
+ResourceUsage memory_usage(const std::string& root = "");
 // Returns on how many cores this process can compute at once, which is at least 1. The CPU quota
 // of a cgroup is rounded up. `root` is as above.
 unsigned usable_cores(const std::string& root = "");
@@ -72,8 +74,6 @@ void limit_backoff(int socket);
 void set_timer_slack(std::chrono::nanoseconds slack);
 // Has this process killed when its parent exits.
 void die_with_parent();
-// Has the kernel end this process first when memory runs out.
-void volunteer_for_oom_kill();
 // Makes malloc return the memory of a burst of large messages.
 void tune_allocator();
 // Looks hosts and users up without the modules that nsswitch.conf names.

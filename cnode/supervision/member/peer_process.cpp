@@ -91,7 +91,7 @@ void PeerProcess::handle_nodeup(ProcessContext& context, const Term& node) {
 void PeerProcess::handle_nodedown(ProcessContext& context, const Term& node) {
   all_known_ = false;
   if (const PeerInfo* const peer = parts_.peers.find(node); peer && peer->leaving)
-    parts_.peers.left.insert(node);
+    parts_.peers.left[node] = peer->has_failed ? Stopping::after_fault : Stopping::gracefully;
   parts_.peers.connected.erase(node);
   for (PeerTopic* topic : parts_.topics) topic->gone(context, node);
   parts_.settings.host->unkeep(tuple(atom("gate"), node));
@@ -123,7 +123,7 @@ void PeerProcess::tell_gate(const Term& node) {
 void PeerProcess::tick(ProcessContext& context) {
   if (!all_known_) refresh_all(context);
   std::erase_if(parts_.peers.left,
-                [this](const Term& node) { return !parts_.ring.is_member(node); });
+                [this](const auto& each) { return !parts_.ring.is_member(each.first); });
   for (PeerTopic* topic : parts_.topics) topic->tick(context);
   parts_.native.look_at_callbacks(context);
   for (const auto& [name, sup] : parts_.supervisors)
@@ -220,6 +220,7 @@ void PeerProcess::nudge_if_needed(ProcessContext& context, const Term& node,
 void PeerProcess::handle_ring(ProcessContext& context) {
   if (parts_.ring.leaving() && !told_leaving_) {
     told_leaving_ = true;
+    if (parts_.views.majorities().stopping() == Stopping::after_fault) handle_announce(context);
     for (const auto& [node, peer] : parts_.peers.connected)
       if (peer.hello) tell_leaving(context, node, peer);
   }
@@ -267,6 +268,8 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
     if (peer->second.is_outdated()) hello.supervisors.clear();
   }
   std::vector<Term::Pair> entries{{atom("release"), to_term(kThisRelease)}};
+  if (parts_.views.majorities().stopping() == Stopping::after_fault)
+    entries.emplace_back(atom("stop"), atom("fault"));
   for (const PeerTopic* topic : parts_.topics)
     if (auto entry = topic->entry()) entries.push_back(std::move(*entry));
   hello.entries = Term::map(std::move(entries));
@@ -371,6 +374,9 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
                                      std::to_string(otp_of_hash_format(parts_.ring.format())) +
                                      ": they disagree about owners");
   all_known_ = false;
+  // A BEAM keeps its connections when the application starts again.
+  if (peer.hello && peer.hello->key != hello.key) peer.leaving = false;
+  peer.has_failed = hello.entries.is_map() && hello.entries.find("stop") != nullptr;
   peer.hello = hello;
   peer.hello->entries = Term();  // the topics keep what they need of them
   peer.legacy = false;

@@ -36,7 +36,7 @@
 #include "supervision/member/super_sup.h"
 #include "supervision/member/top_sup.h"
 #include "supervision/servers/committer.h"
-#include "supervision/servers/process_budget.h"
+#include "supervision/servers/memory_watch.h"
 #include "supervision/supervisor/child_host.h"
 #include "supervision/supervisor/spec_writer.h"
 #include "supervision/timers/dispatcher.h"
@@ -63,6 +63,7 @@ struct SupervisionState {
     topics.push_back(&bypassed);
     topics.push_back(&links);
     topics.push_back(&read_lease);
+    topics.push_back(&memory_watch);
     topics.push_back(&dispatcher);
     topics.push_back(&dispatcher.census());
     if (!stores.database) return;
@@ -77,6 +78,7 @@ struct SupervisionState {
   HostFactory* factory = &c_node_factory();  // not owned
   Supervisors supervisors;
   ProcessBudget process_budget;
+  MemoryWatch memory_watch{supervisors, process_budget};
   LocalChildren local_children{ring, supervisors};
   Peers peers{ring};
   PostBox peer_box;

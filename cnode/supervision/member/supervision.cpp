@@ -135,7 +135,7 @@ std::unique_ptr<Process> Supervision::local_sup(std::shared_ptr<SupervisorState>
   const LocalParts parts{all.ring,        all.settings,   all.peers,           all.views,
                          all.resolver,    all.faults,     all.stores.store,    all.dropped,
                          all.workers,     all.native,     all.ambiguous_exits, *all.factory,
-                         all.spec_writer, all.dispatcher, all.process_budget};
+                         all.spec_writer, all.dispatcher, all.process_budget,  all.memory_watch};
   return std::make_unique<LocalSup>(parts, std::move(sup), std::move(parent));
 }
 

@@ -157,8 +157,8 @@ void BeamChildren::discard(const Term& id, StartToken token, const Term& pid) {
   beam_.order(tuple(atom("discard"), sup_->name, id, Term::unsigned_integer(token), pid));
 }
 
-void BeamChildren::end_start(StartToken token) {
-  beam_.order(tuple(atom("end_start"), sup_->name, Term::unsigned_integer(token)));
+void BeamChildren::end_start(const Term& id, StartToken token) {
+  beam_.order(tuple(atom("end_start"), sup_->name, id, Term::unsigned_integer(token)));
 }
 
 // A C++ child is a process here, by the pid of its proxy.

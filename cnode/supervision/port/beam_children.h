@@ -23,7 +23,7 @@ class BeamChildren : public ChildHost {
   bool start_proxy(ProcessContext&, const SupStart&, NativeStart&) override;
   void instruct(const handoff::Ticket&, const Term& verb) override;
   void discard(const Term& id, StartToken, const Term& pid) override;
-  void end_start(StartToken) override;
+  void end_start(const Term& id, StartToken) override;
   bool exit_child(ProcessContext&, const SupExitChild&) override;
   bool handle_message(ProcessContext&, const Term&) override;
   Begun begun_before(const Term& tag, CallId) override;

@@ -265,10 +265,6 @@ void PortSupervision::handle_request(ProcessContext& context, const Term& id, co
                                      const Term& arguments) {
   if (!function.is_atom() || !arguments.is_proper_list())
     return answer(id, error_answer(atom("badarg")));
-  if (function.is_atom("leave") && arguments.size() == 1) {
-    answer(id, ok_answer(atom("ok")));
-    return leave_(context, arguments[0].is_atom("true"));
-  }
 
   const Term module = atom(of_the_ring(function) ? "Elixir.NanoRing" : "supervisorring");
   const RpcFunction* const body = node_.function(module, name_in_table(function), arguments.size());
@@ -294,7 +290,9 @@ void PortSupervision::handle_request(ProcessContext& context, const Term& id, co
 void PortSupervision::handle_leave(ProcessContext& context, const Term& input) {
   if (const auto milliseconds = input[2].as_int64())
     supervision_.state()->leave.timeout = std::chrono::milliseconds(*milliseconds);
-  leave_(context, input[1].is_atom("true"));
+  const Term& cause = input[1];
+  if (cause.is_atom("forget")) return leave_(context, LeaveCause::forget);
+  leave_(context, cause.is_atom("fault") ? LeaveCause::fault : LeaveCause::stop);
 }
 
 void PortSupervision::handle_input(ProcessContext& context, const Term& input) {

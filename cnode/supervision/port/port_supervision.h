@@ -14,6 +14,7 @@
 #include <memory>
 
 #include "cluster/gossip/membership.h"
+#include "cluster/member/nano_ring.h"
 #include "otp/node/node.h"
 #include "otp/util/shared_function.h"
 #include "supervision/member/supervision.h"
@@ -24,7 +25,7 @@ namespace supervisorring {
 
 class PortSupervision {
  public:
-  using Leave = SharedFunction<void(ProcessContext&, bool forget)>;
+  using Leave = SharedFunction<void(ProcessContext&, LeaveCause)>;
   // Before the node starts. The arguments outlive this object and the node's processes.
   PortSupervision(Node&, Supervision&, std::shared_ptr<const PortAttach> attach, Leave leave);
 

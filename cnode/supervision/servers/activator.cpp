@@ -9,6 +9,8 @@
 #include "otp/term/answer.h"
 #include "otp/term/extent.h"
 #include "otp/term/failure_summary.h"
+#include "supervision/servers/memory_watch.h"
+#include "supervision/supervisor/sup_request.h"
 #include "supervision/timers/dispatcher.h"
 
 namespace supervisorring {
@@ -73,7 +75,8 @@ bool Activator::is_passive(const Term& id) const {
          !parts_.ring.leaving() && sup_.manager && sup_.manager->holders().are_known();
 }
 
-void Activator::activate(ProcessContext& context, const Term& from, const Term& id) {
+void Activator::activate(ProcessContext& context, const Term& from, const Term& id, Instant until) {
+  const Instant now = context.time().now;
   const auto& on_demand = sup_.flags.on_demand;
   if (!on_demand) return context.reply(from, tuple(atom("failed"), atom("not_on_demand")));
   const auto view = sup_.local->find(id);
@@ -90,7 +93,7 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
       sup_.manager ? sup_.manager->routes().owner_of(id) : Error{"there is no manager"};
   if (owner && *owner != context.node_name()) forget_if_terminated(context, id);
   if (!owner || *owner != context.node_name() || !parts_.views.view() ||
-      !sup_.manager->holders().are_known() || deleting_.contains(id))
+      !sup_.manager->holders().are_known() || deleting_.contains(id) || now >= until)
     return context.reply(from, error_answer(atom("not_ready")));
   // The server would begin with its initial state, and the restore would then skip its own.
   if (const ClusterIdentity& identity = parts_.views.identity();
@@ -101,9 +104,9 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
   const Answer reply = [this, from, id](ProcessContext& own, const Term& answer) {
     answer_caller(own, from, id, answer);
   };
-  if (const auto reason = delegation_.known_failure(id, context.time().now))
+  if (const auto reason = delegation_.known_failure(id, now))
     return reply(context, tuple(atom("failed"), *reason));
-  if (is_new && room() == 0) return await_room(context, from, id);
+  if (is_new && room() == 0) return await_room(context, id, {.from = from, .until = until});
   if (view && is_new) parts_.calls.tell(context, "delete_child", id);
   if (is_new && delegation_.create(context, id, reply)) return;
 
@@ -180,6 +183,7 @@ void Activator::request_start(ProcessContext& context, const Term& id, Answer th
   const auto answered = [this, then = std::move(then)](ProcessContext& own, const SupReply& reply) {
     if (reply.value.is_tagged("ok", 2)) {
       sup_.servers->activated();
+      parts_.memory_watch.note_activation(own);
       turns_.note_activation();
       passivate_waiting(own);
     }
@@ -211,12 +215,12 @@ std::uint64_t Activator::room() const {
   return std::min(room_under_max_active(), parts_.process_budget.room());
 }
 
-void Activator::await_room(ProcessContext& context, const Term& from, const Term& id) {
+void Activator::await_room(ProcessContext& context, const Term& id, const Caller& caller) {
   if (awaiting_room_.size() >= kMaxWaitingCalls || parts_.process_budget.donors().empty())
-    return answer_caller(context, from, id, tuple(atom("failed"), atom("max_active")));
+    return answer_caller(context, caller.from, id, tuple(atom("failed"), atom("max_active")));
   const Duration patience = room_under_max_active() == 0 ? kRoomPatience : kFullTablePatience;
   const auto waiting = awaiting_room_.try_emplace(id, Activation{context.time().now + patience});
-  waiting.first->second.callers.push_back(from);
+  waiting.first->second.callers.push_back(caller);
   make_room(context);
 }
 
@@ -232,11 +236,12 @@ void Activator::make_room(ProcessContext& context) {
     const bool has_place = view && view->state != Supervisor::ChildState::down;
     if (has_place || left > 0) {
       if (!has_place) --left;
-      for (const Term& from : first.callers)
-        context.send(context.self(), tuple(atom("$gen_call"), from, tuple(atom("activate"), id)));
+      for (const Caller& caller : first.callers)
+        context.send(context.self(),
+                     tuple(atom("$gen_call"), caller.from, activation(context, id, caller.until)));
     } else if (first.until <= context.time().now) {
-      for (const Term& from : first.callers)
-        answer_caller(context, from, id, tuple(atom("failed"), atom("max_active")));
+      for (const Caller& caller : first.callers)
+        answer_caller(context, caller.from, id, tuple(atom("failed"), atom("max_active")));
     } else {
       break;
     }
@@ -264,23 +269,28 @@ void Activator::evict(ProcessContext& context, std::size_t count) {
   if (!sup_.manager || count <= sup_.manager->endings().passivating().size()) return;
   std::vector<Evictions::Question> questions;
   if (evictions_.needs_survey(context.time().now)) {
-    sup_.local->for_each([&](const Supervisor::View& view) {
-      if (view.pid.is_pid() && view.spec.is_on_demand())
-        questions.push_back({view.spec.id, view.pid});
-    });
-    questions = evictions_.survey(std::move(questions));
+    questions = evictions_.survey(*sup_.local);
   } else {
     questions = evictions_.confirm(count - sup_.manager->endings().passivating().size());
+    to_shed_ -= std::min(to_shed_, questions.size());
   }
   for (const Evictions::Question& asked : questions)
     context.call(asked.pid, atom("$last_use"), {kIdleAnswerTimeout},
                  [this, asked](ProcessContext& own, const CallResult& answer) {
                    const Instant now = own.time().now;
-                   if (!evictions_.answered(asked, answer.ok ? answer.value : Term(), now))
-                     return make_room(own);
-                   if (sup_.manager) sup_.manager->endings().passivate(asked.id, asked.pid);
-                   sup_.manager_box.notify(own, MemberEvent::passivation_requested);
+                   if (evictions_.answered(asked, answer.ok ? answer.value : Term(), now)) {
+                     if (sup_.manager) sup_.manager->endings().passivate(asked.id, asked.pid);
+                     sup_.manager_box.notify(own, MemberEvent::passivation_requested);
+                   } else {
+                     make_room(own);
+                   }
+                   shed(own);
                  });
+}
+
+void Activator::shed(ProcessContext& context) {
+  if (to_shed_ > 0 && sup_.manager)
+    evict(context, to_shed_ + sup_.manager->endings().passivating().size());
 }
 
 void Activator::begin_passivation(ProcessContext& context, const PassivationTurns::Server& server) {
@@ -327,6 +337,9 @@ bool Activator::handle_message(ProcessContext& context, const Term& message) {
   if (message.is_atom("$look_for_room")) {
     room_timer_is_set_ = false;
     make_room(context);
+  } else if (message.is_tagged("$shed", 2)) {
+    to_shed_ = static_cast<std::size_t>(message[1].as_int64().value_or(0));
+    shed(context);
   } else if (message.is_tagged("$evict", 2)) {
     evict(context, static_cast<std::size_t>(message[1].as_int64().value_or(0)));
   } else if (message.is_tagged("passivate", 3)) {

@@ -26,8 +26,8 @@ class Activator {
       : parts_(parts), delegation_(delegation) {}
 
   // Replies with {ok, Pid}, with {failed, Reason}, or with anything else if the caller should try
-  // again.
-  void activate(ProcessContext&, const Term& from, const Term& id);
+  // again. No server starts for a caller that has given up, which it does at `until`.
+  void activate(ProcessContext&, const Term& from, const Term& id, Instant until);
   // Serves {activate_for, Id, Owner, View}, which an owner sends if it cannot start the server.
   // The reply is that of activate(), or `declined`.
   void activate_for(ProcessContext&, const Term& from, const Term& request);
@@ -51,9 +51,13 @@ class Activator {
                      const Answer& then);
 
  private:
+  struct Caller {
+    Term from;
+    Instant until;
+  };
   struct Activation {
     Instant until;
-    std::vector<Term> callers = {};
+    std::vector<Caller> callers = {};
   };
 
   void start_server(ProcessContext&, const Term& id, Answer then);
@@ -65,10 +69,11 @@ class Activator {
   // These return how many more servers may start.
   std::uint64_t room_under_max_active() const;
   std::uint64_t room() const;
-  void await_room(ProcessContext&, const Term& from, const Term& id);
+  void await_room(ProcessContext&, const Term& id, const Caller&);
   void make_room(ProcessContext&);
   void free_places(ProcessContext&, std::uint64_t wanted);
   void evict(ProcessContext&, std::size_t count);
+  void shed(ProcessContext&);
   void begin_passivation(ProcessContext&, const PassivationTurns::Server&);
   void passivate_waiting(ProcessContext&);
   void check_late_passivation(ProcessContext&, const Term& pid);
@@ -82,6 +87,7 @@ class Activator {
   std::unordered_map<Term, std::vector<Answer>> behind_start_;
   bool room_timer_is_set_ = false;
   Evictions evictions_;
+  std::size_t to_shed_ = 0;  // So many more servers are asked to give up their memory.
   PassivationTurns turns_;
   bool turn_timer_is_set_ = false;
   std::unordered_set<Term> erased_;  // servers that have deleted themselves, and have just ended

@@ -1,4 +1,5 @@
-// Evictions: which servers on demand make room under `max_active`, or in a full process table.
+// Evictions: which servers on demand make room in the memory, in a full process table or
+// under `max_active`.
 //
 // Calls go straight to the servers, so only they know when they were used. A survey asks them, and
 // the idle ones become candidates, the least recently used first. A candidate is asked again just
@@ -15,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "otp/supervisor/supervisor.h"
 #include "supervisorring/term.h"
 #include "supervisorring/time.h"
 
@@ -22,7 +24,7 @@ namespace supervisorring {
 
 class Evictions {
  public:
-  // A larger table is surveyed part by part, which approximates the order.
+  // A larger table is surveyed by samples, which approximates the order.
   static constexpr std::size_t kMaxSurveyed = 1'024;
 
   struct Question {
@@ -36,13 +38,13 @@ class Evictions {
   }
 
   // These return whom to ask. Each question has to end in answered().
-  std::vector<Question> survey(std::vector<Question> servers) {
-    is_partial_ = servers.size() > kMaxSurveyed;
-    if (is_partial_) {
-      offset_ = (offset_ + kMaxSurveyed / 2) % servers.size();
-      std::ranges::rotate(servers, servers.begin() + static_cast<std::ptrdiff_t>(offset_));
-      servers.resize(kMaxSurveyed);
-    }
+  std::vector<Question> survey(const Supervisor& table) {
+    std::vector<Question> servers;
+    table.for_some(kMaxSurveyed, ++surveys_, [&](const Supervisor::View& view) {
+      if (view.state == Supervisor::ChildState::running && view.spec.is_on_demand())
+        servers.push_back({view.spec.id, view.pid});
+    });
+    is_partial_ = table.size() > kMaxSurveyed;
     open_ = servers.size();
     return servers;
   }
@@ -75,7 +77,7 @@ class Evictions {
   }
 
   std::vector<Question> candidates_;  // the least recently used is the last
-  std::size_t open_ = 0, offset_ = 0;
+  std::size_t open_ = 0, surveys_ = 0;
   bool is_partial_ = false;
   Instant next_survey_{};
 };

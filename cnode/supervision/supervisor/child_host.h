@@ -42,7 +42,7 @@ class ChildHost {
   virtual bool start(const SupStart&, Role) { return false; }
   virtual bool start_proxy(ProcessContext&, const SupStart&, NativeStart&) { return false; }
   // A child that was not wanted any more is still being started: it has its shutdown time.
-  virtual void end_start(StartToken) {}
+  virtual void end_start(const Term& /*id*/, StartToken) {}
   // Has the BEAM execute a verb of a handoff (docs/internals/protocol.md).
   virtual void instruct(const handoff::Ticket&, const Term& /*verb*/) {}
   // Kills a candidate that runs elsewhere. `pid` is [] while it starts.

@@ -109,6 +109,15 @@ Term which_children_here(const SupervisorState& sup) {
   return Term::list(std::move(children));
 }
 
+Term which_child_here(const SupervisorState& sup, const Term& id) {
+  const bool fails = sup.manager && sup.manager->starts().failing_start(id);
+  if (const SharedSpec spec = fails ? sup.manager->names().spec_of(id) : SharedSpec())
+    return ok_answer(as_listed(*spec, "restarting"));
+
+  const auto child = sup.local->which_child(id);
+  return child ? ok_answer(*child) : error_answer(atom("not_found"));
+}
+
 Term count_children_here(const SupervisorState& sup) {
   if (specs_of_failing_starts(sup).empty()) return sup.local->count_children();
   const Term children = which_children_here(sup);

@@ -42,6 +42,8 @@ void report_failure(Host&, const ChildFaults&, const ChildKey&, const Term& reas
 
 // These add the children whose start the manager tries again to the local supervisor's answers.
 Term which_children_here(const SupervisorState&);
+// This is supervisor:which_child/2 of OTP 28.
+Term which_child_here(const SupervisorState&, const Term& id);
 Term count_children_here(const SupervisorState&);
 
 // Carries out terminate_child, restart_child or delete_child for a child that no member can own.

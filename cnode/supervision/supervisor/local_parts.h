@@ -20,6 +20,7 @@
 namespace supervisorring {
 
 class Dispatcher;
+class MemoryWatch;
 class ProcessBudget;
 
 // These are the member's.
@@ -39,6 +40,7 @@ struct LocalParts {
   SpecWriter& spec_writer;
   Dispatcher& dispatcher;
   const ProcessBudget& process_budget;
+  MemoryWatch& memory_watch;
 };
 
 inline constexpr const char* kDoesNotRun = "it does not run any more";

@@ -9,21 +9,6 @@
 
 namespace supervisorring {
 
-namespace {
-
-// supervisor:which_child/2 of OTP 28.
-Term which_child_of(const SupervisorState& sup, const Term& id) {
-  if (const auto view = sup.local->find(id); view && view->state == Supervisor::ChildState::running)
-    return ok_answer(tuple(id, view->pid, to_term(view->spec.type), view->spec.modules));
-
-  const Term children = which_children_here(sup);
-  for (const Term& child : children.elements())
-    if (child[0] == id) return ok_answer(child);
-  return error_answer(atom("not_found"));
-}
-
-}  // namespace
-
 void LocalRequests::handle_call(ProcessContext& context, const Term& from, const Term& request) {
   accept(context, {SupRequest::parse(request), asked_by::Process{from}});
 }
@@ -69,7 +54,8 @@ void LocalRequests::dispatch(ProcessContext& context, Call call) {
   // Only processes send the requests that OTP's supervisor does not have.
   if (const auto* const process = std::get_if<asked_by::Process>(&call.caller)) {
     const Term& from = process->from;
-    if (request.is(Kind::activate)) return activator_.activate(context, from, request.id);
+    if (request.is(Kind::activate))
+      return activator_.activate(context, from, request.id, patience_of(request, context));
     if (request.is(Kind::activate_for))
       return activator_.activate_for(context, from, request.term());
     if (request.is(Kind::fall_back)) return start_for_owner(context, call);
@@ -192,7 +178,7 @@ std::pair<Term, SharedSpec> LocalRequests::to_keep(const Term& spec,
 std::optional<Term> LocalRequests::answered_at_once(const SupRequest& request) const {
   if (request.is(Kind::which_children) && !sup_.local->stopping()) return which_children_here(sup_);
   if (request.is(Kind::which_child) && !sup_.local->stopping())
-    return which_child_of(sup_, request.id);
+    return which_child_here(sup_, request.id);
   if (request.is(Kind::count_children) && !sup_.local->stopping()) return count_children_here(sup_);
   const auto minority = parts_.minority_refusal();
   const bool deletes = request.is(Kind::delete_child);

@@ -251,7 +251,7 @@ void LocalStarts::abandon(ProcessContext& context, const SupAbandon& abandoned) 
                   if (table_.find(token, Phase::loading) != nullptr) fail(own, token, reason);
                 });
   }
-  parts_.host.end_start(token);
+  parts_.host.end_start(abandoned.spec->id, token);
 }
 
 void LocalStarts::succeed(ProcessContext& context, StartToken token, const Term& pid,

@@ -11,6 +11,9 @@ namespace {
 
 constexpr Duration kRouterSweep = std::chrono::milliseconds(100);
 const Term kManagerTimeout = atom("$manager_timeout");
+// If more requests wait, they are routed again only after the inputs that have come meanwhile.
+constexpr std::size_t kFewWaitingRequests = 64;
+const Term kRouteAgain = atom("$route_again");
 const Term kReadListAgain = atom("$read_list");
 
 // `request` is {onnode, Id, {Pid, Ref}, Fun}.
@@ -122,6 +125,9 @@ void ManagerProcess::handle_message(ProcessContext& context, const Term& message
   }
   handle_ring(context);
   perform(context);
+  if (message != kRouteAgain) return;
+  is_routing_due_ = false;
+  sup_->router.retry(context);
 }
 
 // ---- calls and casts ------------------------------------------------------------------------
@@ -382,7 +388,8 @@ void ManagerProcess::perform(ProcessContext& context) {
   flush(context);
   if (sup_->manager->fallbacks().take_news()) parts_.bypassed.own_have_changed(context);
   sup_->router.set_proxy(parts_.views.peers().proxy(*sup_));
-  if (sup_->router.has_waiting()) sup_->router.retry(context);
+  if (sup_->router.waiting() <= kFewWaitingRequests) sup_->router.retry(context);
+  else if (!std::exchange(is_routing_due_, true)) context.send(context.self(), kRouteAgain);
   if (const auto line =
           sup_->progress.look(sup_->manager->report().status().all(), context.time().now))
     context.log(LogLevel::notice, to_text(sup_->name, 200) + ": " + *line);

@@ -110,6 +110,7 @@ class ManagerProcess : public Process {
   // The ring of all up members, and of those that own the children (owner_resolver.h).
   std::shared_ptr<const Ring> last_ring_, last_owners_;
   HashFormat last_format_ = HashFormat::minor_version_1;
+  bool is_routing_due_ = false;
   bool last_settled_ = false, last_leaving_ = false, last_minority_ = false;
   ExecForwarder forwarder_{
       name_of_child_manager(sup_->name),

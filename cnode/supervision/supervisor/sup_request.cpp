@@ -11,7 +11,9 @@
 //     caller's side calls, and no request to a supervisor.
 #include "supervision/supervisor/sup_request.h"
 
+#include <algorithm>
 #include <array>
+#include <chrono>
 #include <string_view>
 
 namespace supervisorring {
@@ -56,6 +58,10 @@ const RequestForm* form_of(const Term& request) {
 SupRequest SupRequest::parse(const Term& term) {
   SupRequest request;
   request.routed = Router::unwrap(term);
+  if (term.is_tagged("activate", 3) && term[2].is_int64()) {
+    request.routed.request = tuple(term[0], term[1]);
+    request.deadline = WallMs{term[2].to_int64()};
+  }
   if (request.term().is_atom("which_children")) request.kind = Kind::which_children;
   if (request.term().is_atom("count_children")) request.kind = Kind::count_children;
   if (request.term().is_tagged("activate_for", 4)) request.kind = Kind::activate_for;
@@ -75,6 +81,19 @@ SupRequest SupRequest::parse(const Term& term) {
     request.need = form->need == Need::start && is_pinned ? Need::start_placed : form->need;
   }
   return request;
+}
+
+Term activation(ProcessContext& context, const Term& id, Instant until) {
+  if (until == Instant::max()) return tuple(atom("activate"), id);
+  const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - context.time().now);
+  return tuple(atom("activate"), id, to_term(wall_ms(context) + left));
+}
+
+Instant patience_of(const SupRequest& request, ProcessContext& context) {
+  if (!request.deadline) return Instant::max();
+  const WallMs now = wall_ms(context);
+  const WallMs deadline = std::clamp(*request.deadline, now, now + std::chrono::hours(24));
+  return context.time().now + (deadline - now);
 }
 
 }  // namespace supervisorring

@@ -10,6 +10,7 @@
 
 #include "otp/supervisor/supervisor.h"
 #include "placement/owners/router.h"
+#include "worker/server/wall_time.h"
 
 namespace supervisorring {
 
@@ -45,9 +46,16 @@ struct SupRequest {
 
   Kind kind = Kind::other;
   Router::Routed routed;
-  Term id;                   // of the child, if the request names one
-  std::optional<Need> need;  // If it is set, the request belongs to the child's holder.
-  SharedSpec spec;           // of a start, if its sender has parsed it already
+  Term id;                         // of the child, if the request names one
+  std::optional<Need> need;        // If it is set, the request belongs to the child's holder.
+  SharedSpec spec;                 // of a start, if its sender has parsed it already
+  std::optional<WallMs> deadline;  // of an activation's caller, who is on this member
 };
+
+// Returns {activate, Id, Deadline}, which only a member's own supervisor is sent. Members send each
+// other {activate, Id}, since release 0.10 knows no other form.
+Term activation(ProcessContext&, const Term& id, Instant until);
+// Returns when the caller of an activation gives up.
+Instant patience_of(const SupRequest&, ProcessContext&);
 
 }  // namespace supervisorring

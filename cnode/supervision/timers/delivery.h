@@ -22,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "otp/util/ordered_table.h"
 #include "otp/util/shared_function.h"
 #include "supervision/timers/activation_guard.h"
 #include "supervision/timers/sender_cache.h"
@@ -46,6 +47,8 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
     Suspects& suspects;
     ActivationGuard& guard;
     const ClockHistory& history;
+    // When a queue of messages has last had a dead letter, by {Sender, Target}, the oldest first.
+    OrderedTable<Term, WallMs>& burials;
     // It gets the node of the dead letter's server, and the metadata of the telemetry event.
     SharedFunction<void(ProcessContext&, const Term& node, const Term& details)> buried;
   };

@@ -88,13 +88,10 @@ Dispatcher::Dispatcher(const MemberSettings& settings, const MemberClocks& clock
       audit_(store, access_, clocks.history()),
       suspects_(peers, views, native),
       guard_(peers, views, access_, suspects_, faults),
-      delivery_parts_{access_,
-                      windows_,
-                      senders_,
-                      suspects_,
-                      guard_,
-                      clocks.history(),
-                      std::bind_front(&Dispatcher::report_dead_letter, this)} {}
+      delivery_parts_{access_,  windows_,
+                      senders_, suspects_,
+                      guard_,   clocks.history(),
+                      burials_, std::bind_front(&Dispatcher::report_dead_letter, this)} {}
 
 // ---- for operators ---------------------------------------------------------------------------
 

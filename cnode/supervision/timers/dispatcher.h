@@ -134,6 +134,7 @@ class Dispatcher final : public PeerTopic {
   DueAudit audit_;
   Suspects suspects_;
   ActivationGuard guard_;
+  OrderedTable<Term, WallMs> burials_;
   const Delivery::Parts delivery_parts_;
   std::unordered_map<Term, Placement> placements_;  // by supervisor
   std::uint64_t clock_steps_ = 0;

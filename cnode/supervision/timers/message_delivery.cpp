@@ -22,6 +22,17 @@ constexpr Duration kConfirmationLasts = std::chrono::seconds(5);
 // A delivery that was queued accepts an older one, or each wait would cost a write.
 constexpr Duration kConfirmationOfWaiterLasts = std::chrono::seconds(20);
 constexpr std::chrono::milliseconds kReportedLateness{1'000};
+// A queue that is forgotten only has its next bad message tried in full.
+constexpr std::size_t kMaxRememberedBurials = 10'000;
+
+// The first frame of an Erlang stack trace tells that from an error inside a handler.
+bool has_no_handler(const Term& reason) {
+  if (reason.is_tagged("bad_request", 2)) return true;
+  if (!reason.is_tagged("function_clause", 2) && !reason.is_tagged("undef", 2)) return false;
+  const Term& stack = reason[1];
+  return stack.is_proper_list() && stack.size() > 0 && stack[0].is_tuple(4) &&
+         stack[0][1].is_atom("handle_cast");
+}
 
 bool finds_passivated(const ServerAnswer& answer) {
   return answer.kind == ServerAnswer::Kind::unavailable &&
@@ -177,12 +188,28 @@ void MessageDelivery::leave_sending(ProcessContext& context) {
       std::exchange(is_cached_pid_, false))
     return enter_activating(context);
 
-  const auto message = MessageBody::from(rows_[delivered_].body);
-  if (answer.kind != ServerAnswer::Kind::failed ||
-      message.crashes + 1 < message.notes.retry.attempts)
+  if (answer.kind != ServerAnswer::Kind::failed || !is_last_attempt(context, answer.value))
     return enter_acknowledging(context, answer);
   crash_ = answer.value;
   enter_burying(context);
+}
+
+bool MessageDelivery::is_last_attempt(ProcessContext& context, const Term& reason) const {
+  const MessageRow& row = rows_[delivered_];
+  const auto message = MessageBody::from(row.body);
+  const RetryPolicy& retry = message.notes.retry;
+  if (message.crashes + 1 >= retry.attempts) return true;
+
+  const auto burial = parts_.burials.find(tuple(server_, target()));
+  if (burial == parts_.burials.end() || burial->second < row.due || !has_no_handler(reason))
+    return false;
+
+  // The pauses stop growing within the bits of a number, and there may be any number of attempts.
+  const std::int64_t growing = std::min<std::int64_t>(retry.attempts - 1, 64);
+  std::chrono::duration<double, std::milli> attempts_last = backoff_of(retry, growing);
+  attempts_last *= static_cast<double>(retry.attempts - 1 - growing);
+  for (std::int64_t done = 0; done < growing; ++done) attempts_last += backoff_of(retry, done);
+  return wall_ms(context) - row.due >= attempts_last;
 }
 
 // ---- reactivating ------------------------------------------------------------------------------
@@ -220,6 +247,12 @@ void MessageDelivery::burial_confirmed(ProcessContext& context, const ServerAnsw
 void MessageDelivery::buried(ProcessContext& context, const ServerAnswer& answer) {
   if (!answer.is("done")) return enter_acknowledging(context, answer);
   report_burial(context, target());
+
+  const Term queue = tuple(server_, target());
+  parts_.burials.erase(queue);
+  parts_.burials.try_emplace(queue, wall_ms(context));
+  if (parts_.burials.size() > kMaxRememberedBurials) parts_.burials.erase(parts_.burials.begin());
+
   ++delivered_;
   enter_acknowledging(context, std::nullopt);
 }

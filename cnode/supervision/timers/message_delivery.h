@@ -15,6 +15,9 @@
 // Besides the invariants of delivery.h, the target has saved the first `delivered_` rows, and only
 // those are erased. The row after them is the only one that is postponed or buried.
 //
+// A release with a wrong message sends many, and each would hold up its queue for all its attempts.
+// So behind a dead letter, one that no handler takes is buried at once if it has waited as long.
+//
 // A transfer between busy servers takes two writes. An unavailable target is tried again at least
 // every 30 s. A message that has arrived can be listed as pending for another half second.
 #pragma once
@@ -46,6 +49,7 @@ class MessageDelivery final : public HandlerDelivery {
   void batch_answered(ProcessContext&);
   void report_lateness(ProcessContext&, std::size_t first) const;
   void leave_sending(ProcessContext&);
+  bool is_last_attempt(ProcessContext&, const Term& reason) const;
   void reactivated(ProcessContext&, const ServerAnswer&);
   void enter_burying(ProcessContext&);
   void burial_confirmed(ProcessContext&, const ServerAnswer&);

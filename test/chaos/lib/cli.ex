@@ -8,13 +8,14 @@ defmodule Chaos.CLI do
   @limit_s 1500
   # A seed has the same schedule only with the same values of these.
   @options ~w(CLASS STORE POLICY MEMBERS EVENTS KINDS OPERATIONS STATES BANK FAR SYNC REPLACEMENTS
-              TIMED)
+              TIMED FACTOR)
 
   # These classes draw their plans and play them by modules of their own.
   @classes %{
     "supervisor" => {Chaos.Supervisor.Plan, Chaos.Supervisor.Script},
     "newcomers" => {Chaos.Newcomers.Plan, Chaos.Newcomers.Script},
-    "crashes" => {Chaos.Crashes.Plan, Chaos.Crashes.Script}
+    "crashes" => {Chaos.Crashes.Plan, Chaos.Crashes.Script},
+    "overload" => {Chaos.Overload.Plan, Chaos.Overload.Script}
   }
 
   def main(["chaos", checkout, workers]) do
@@ -191,7 +192,8 @@ defmodule Chaos.CLI do
           [_ | _] = records <- [History.all(history, type)],
           do: "#{length(records)} #{noun}, "
 
-    "#{Report.title(plan)}; #{counts}#{seconds} s\n"
+    figures = for %{text: text} <- History.all(history, :figures), do: "  #{text}\n"
+    "#{Report.title(plan)}; #{counts}#{seconds} s\n#{figures}"
   end
 
   defp summary(%{plan: plan} = history, directory, failures) do

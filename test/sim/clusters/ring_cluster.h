@@ -61,7 +61,8 @@ class RingCluster : public ::testing::Test {
   }
   void leave(const std::string& name, Membership::Forget forget = Membership::Forget::no) {
     net.run(name, [this, name, forget](ProcessContext& context) {
-      members[name].ring->leave(context, forget);
+      const bool forgets = forget == Membership::Forget::yes;
+      members[name].ring->leave(context, forgets ? LeaveCause::forget : LeaveCause::stop);
     });
   }
 

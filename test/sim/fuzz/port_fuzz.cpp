@@ -166,10 +166,10 @@ std::vector<std::string> fuzz_seeds() {
         "{child_started, s, 281479271677953, {error, nope}}",
         "{child_started, s, 281479271677953, ignore}", "{called, 1, {ok, []}}",
         "{called, 2, {error, {exception, undef, []}}}", "{request, r, status, []}",
-        "{request, r, find, [s, x]}", "{request, r, leave, [false]}",
+        "{request, r, find, [s, x]}", "{leave, fault, 1}",
         "{request, r, start_child, [s, {b, {m, f, []}, temporary, 1, worker, [m]}]}",
         "{request, r, terminate_child, [s, a]}", "{request, r, add_node, [p@h]}",
-        "{supervisor_gone, s, shutdown}", "{leave, true, 1}", "{down, 1, x, noproc}"})
+        "{supervisor_gone, s, shutdown}", "{leave, forget, 1}", "{down, 1, x, noproc}"})
     inputs.push_back(parse(text));
   inputs.push_back(tuple(atom("child_started"), atom("s"), integer(281479271677953),
                          tuple(atom("ok"), pid(100))));

@@ -8,7 +8,7 @@ include=$(dirname "$0")/../../../cnode/include
 # The headers only mention these names, or use them for something else.
 internal='Awaited|ChildStrand|Node|RingMember|ClientNode|ResponseState|write_term'
 internal+='|bootstrap|epmd_port|handoff|key_term|later_fields|leave|place|remove|restore|run'
-internal+='|server|store'
+internal+='|common|server|store'
 
 symbols() { nm --demangle --defined-only "$@" | sed -nE 's/^\w+ [TWVu] //p' | sort -u; }
 words=$(find "$include" -name '*.h' -exec sed 's|//.*||' {} + | grep -oE '\w+' | sort -u)

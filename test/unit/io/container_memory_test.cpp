@@ -54,6 +54,17 @@ TEST_F(ContainerMemory, AContainerOfVersion1HasTheLimitOfItsPod) {
   EXPECT_EQ(os::container_memory(root).left(), 100U);
 }
 
+TEST_F(ContainerMemory, TheMachineCountsUnlessAGroupHasALowerLimit) {
+  write("proc/meminfo", "MemTotal:    100 kB\nMemFree:    5 kB\nMemAvailable:    30 kB\n");
+  write("proc/self/cgroup", "0::/\n");
+  EXPECT_EQ(os::memory_usage(root).used, 70U << 10);
+
+  write("sys/fs/cgroup/memory.max", "9999999\n");
+  EXPECT_EQ(os::memory_usage(root).limit, 100U << 10);
+  write("sys/fs/cgroup/memory.max", "1000\n");
+  EXPECT_EQ(os::memory_usage(root).limit, 1000U);
+}
+
 TEST_F(ContainerMemory, TheLowerOfTheThrottleAndTheLimitCounts) {
   write("proc/self/cgroup", "0::/\n");
   write("sys/fs/cgroup/memory.max", "max\n");

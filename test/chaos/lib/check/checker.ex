@@ -14,7 +14,7 @@ defmodule Chaos.Checker do
   end
 
   # Their other nodes have mistakes, or crash on purpose.
-  defp violations(class, history) when class in [:newcomers, :crashes] do
+  defp violations(class, history) when class in [:newcomers, :crashes, :overload] do
     exits = Members.exits(history, &(&1 in history.plan.residents))
     Members.stalls(history) ++ exits ++ Counters.check(history)
   end

@@ -1,7 +1,7 @@
 defmodule Chaos.Check.Counters do
   @moduledoc """
   Checks that a counter has each acknowledged increment exactly once, and each failed one at most
-  once. The classes `newcomers` and `crashes` record spans, and `make deploys` has one in each call.
+  once. Three classes record spans, and `make deploys` has one in each call.
   """
   import Chaos.History
 

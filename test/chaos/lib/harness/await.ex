@@ -123,8 +123,8 @@ defmodule Chaos.Await do
   Waits until no member has a handoff under way. Placement does not show the one in which a holder
   replaces its own instance, because the child stays on its owner.
   """
-  def handoffs(members) do
-    until("the handoffs end", fn -> Enum.find_value(members, :ok, &open_handoffs/1) end)
+  def handoffs(members, limit_ms \\ @limit_ms) do
+    within(limit_ms, "the handoffs end", fn -> Enum.find_value(members, :ok, &open_handoffs/1) end)
   end
 
   @doc """

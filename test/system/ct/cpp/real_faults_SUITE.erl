@@ -188,7 +188,7 @@ the_limits_of_a_worker_process(Config) ->
     Program = program(Config, "ulimit -s unlimited; ulimit -Sc 1; exec"),
     in(member(Config, #{program => Program}), fun() ->
         ?assert(call(pool, 1, stack_of_offload) >= 8 bsl 20),
-        ?assertEqual({ok, <<"1000\n">>},
+        ?assertEqual(file:read_file("/proc/self/oom_score_adj"),
                      file:read_file(lists:concat(["/proc/", call(pool, 1, os_pid),
                                                   "/oom_score_adj"]))),
 

@@ -205,7 +205,9 @@ a_large_state_with_a_name_survives_a_failed_handoff(Config) ->
 
     {ok, _} = in(B, fun() -> gen_event:start({local, index}) end),
     server_kit:supervise(B, Options),
-    server_kit:await_owners(A, ?SUP, ["a", "b"]),
+    %% b is not ready once it has refused the child.
+    Owners = fun() -> lists:usort([supervisorring:find(?SUP, N) || N <- lists:seq(1, 64)]) end,
+    eventually(A, Owners, [node_name("a"), node_name("b")]),
     in(A, fun() -> spawn(fun() -> supervisorring:drain([]) end) end),
     eventually(fun() -> dropin_kit:lines(A, "could not be started there") =/= [] end, true),
     ?assertEqual(70 bsl 20, in(A, fun() -> call(1, size) end)).

@@ -35,6 +35,7 @@ of_both() ->
 
 of_strict() ->
     [idle_servers_are_passivated, a_busy_server_is_not_passivated, a_message_is_retried,
+     bad_messages_share_their_wait,
      a_timer_is_retried, a_failed_activation_uses_no_attempt, callers_without_a_test_are_refused].
 
 init_per_group(Group, Config) -> [{options, [{strict, false} || Group =:= lenient]} | Config].
@@ -202,6 +203,18 @@ a_message_is_retried(_Config) ->
     call({b, 2}, add(mended)),
     advance(5),
     ?assertEqual([mended, taken], state({b, 2})).
+
+%% A handler that crashes keeps all its attempts, since its cause may pass.
+bad_messages_share_their_wait(_Config) ->
+    Began = time_ms(),
+    Unknown = fun(_State) -> erlang:raise(error, function_clause, [{m, handle_cast, 2, []}]) end,
+    Messages = [Unknown, Unknown, Unknown, failing(Began), add(next)],
+    do({a, 1}, fun() -> [tell({b, 1}, Message) || Message <- Messages] end),
+
+    ?assertExit(_, advance(?DAY)),
+    ?assertEqual([91750, 91750, 91750, 183500],
+                 [At - Began || #{at := At} <- supervisorring_messages:dead_letters(b)]),
+    ?assertEqual({10, [next]}, {length(attempts()), state({b, 1})}).
 
 %% Each period has its own attempts.
 a_timer_is_retried(_Config) ->

@@ -133,7 +133,8 @@ the_application_starts(Config) ->
     members(Config, ['nobody@127.0.0.1']),
     in(Config, fun() ->
         {ok, _} = application:ensure_all_started(supervisorring),
-        ?assertMatch([{places, _, worker, _}], supervisor:which_children(supervisorring_sup)),
+        ?assertEqual([places, admission, stalled],
+                     [Id || {Id, _, worker, _} <- supervisor:which_children(supervisorring_sup)]),
         ?assertEqual({error, no_program}, supervisorring:start_link({local, ?SUP}, my_sup, []))
     end).
 

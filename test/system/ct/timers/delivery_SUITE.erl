@@ -18,6 +18,7 @@ all() -> [{group, embedded}, {group, postgres}].
 groups() ->
     Cases = [a_handler_postpones, a_loop_is_ended, the_sender_chooses_the_attempts,
              a_passivation_adds_no_attempt, a_stuck_server_is_purged,
+             bad_messages_share_their_wait,
              rows_of_a_wrong_clock_are_corrected, notes_load],
     [{embedded, Cases ++ [a_dead_target_leaves_room, an_invalid_id_is_refused, bad_input_is_named,
                           a_dead_letter_is_an_event, slow_handlers_delay_no_other_timer]},
@@ -50,6 +51,17 @@ the_sender_chooses_the_attempts(Config) ->
         ok = supervisorring_messages:drop_dead_letters(Sup)
     end),
     each(Config, idle, fun({Sup, _}) -> await_dead_letters(Sup, 0) end).
+
+%% One after the other, these would take three minutes.
+bad_messages_share_their_wait(Config) ->
+    each(Config, idle, fun({Sup, _} = Target) ->
+        Bad = lists:duplicate(180, {tell_unknown, Target, #{attempts => 2, backoff => 1000}}),
+        run(new_id(erlang_idle), Bad ++ [{tell, Target, [{add, 1}]}]),
+        await_count(Target, 1),
+        await_dead_letters(Sup, 180),
+        ok = supervisorring_messages:drop_dead_letters(Sup),
+        await_dead_letters(Sup, 0)
+    end).
 
 %% The sender is passivated while the handler runs, and in the second round a timer wakes it. The
 %% target is passivated while the sender starts again to confirm the dead letter.

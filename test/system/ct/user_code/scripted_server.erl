@@ -72,6 +72,8 @@ effect({call, {Sup, _} = Id, Steps, Options}, _) ->
     catch exit:{Reason, _} -> exit(Reason)
     end;
 effect({tell, {Sup, _} = Id, Steps}, _) -> supervisorring_server:tell(Sup, Id, {run, Steps});
+effect({tell_unknown, {Sup, _} = Id, Options}, _) ->
+    supervisorring_server:tell(Sup, Id, unknown, Options);
 effect({schedule, Name, Ms, Steps}, _) ->
     supervisorring_server:schedule(Name, {run, Steps}, #{'after' => Ms});
 effect({every, Name, Ms, Steps}, _) ->

@@ -114,6 +114,13 @@ TEST(RingFacts, OfVersion1Load) {
             HashFormat::minor_version_2);
 }
 
+TEST(RingFacts, OfVersion1WithANodeLoad) {
+  const std::string file = "{supervisorring, 1, #{hash_format => 26, node => 'a@10.0.0.4'}}.\n";
+  const RingFacts facts{HashFormat::minor_version_2, atom("a@10.0.0.4")};
+  EXPECT_EQ(read_ring_facts(file).value(), facts);
+  EXPECT_EQ(write_ring_facts(facts), file);
+}
+
 TEST(RingFacts, AreReadAsWritten) {
   for (const HashFormat format : {HashFormat::minor_version_1, HashFormat::minor_version_2}) {
     EXPECT_EQ(read_ring_facts(write_ring_facts({format}))->format, format);

@@ -13,8 +13,15 @@ class Autopilot : public testing::Test, public ViewMembers {
     ring += names;
     for (const char name : names) boot(name);
   }
-  void stop(std::string_view names) {
-    for (const char name : names) at(name).around.stops = true;
+  void age_marks(std::string_view names) {
+    for (const char name : names) at(name).around.overdue = identity(name).voters().marks;
+    for (const char name : names) observe(name);
+    settle();
+    for (const char name : names) at(name).around.overdue = {};
+    for (const char name : names) observe(name);
+  }
+  void stop(std::string_view names, Stopping how = Stopping::gracefully) {
+    for (const char name : names) at(name).around.stop = how;
     for (const char name : names) core(name).observe(at(name).around);
     for (const char name : names) perform(name);
     settle();
@@ -38,17 +45,96 @@ TEST_F(Autopilot, AVoterThatStopsKeepsItsVoteUntilThereIsASuccessor) {
   EXPECT_EQ(voters_at('b'), "bcd");
 }
 
+TEST_F(Autopilot, AStopThatFollowsAJoinGivesUpItsVoteAtOnce) {
+  found("bc");
+  add("a");
+  form("abc");
+  stop("b");
+  EXPECT_EQ(voters_at('a'), "ac");
+}
+
+TEST_F(Autopilot, AJoinCountsForOneStopAndNotForEver) {
+  found("abc");
+  add("d");
+  form("abcd");
+  stop("a");
+  form("bcd");
+  stop("b");
+  EXPECT_EQ(voters_at('c'), "bcd");
+
+  form("cd");
+  age_marks("cd");
+  ASSERT_EQ(voters_at('c'), "cd");
+  add("e");
+  form("cde");
+  age_marks("cde");
+  stop("c");
+  EXPECT_EQ(voters_at('d'), "cde");
+}
+
+TEST_F(Autopilot, ANodeThatHasGrownToThreeIsNotBeingDeployed) {
+  found("a");
+  add("bc");
+  form("abc");
+  stop("a");
+  EXPECT_EQ(voters_at('b'), "abc");
+}
+
+TEST_F(Autopilot, AStopIsRememberedByMembersThatRestart) {
+  found("abc");
+  stop("a");
+  boot('b');
+  boot('c');
+  form("bc");
+  ASSERT_EQ(voters_at('b'), "abc");
+  age_marks("bc");
+  EXPECT_EQ(voters_at('b'), "bc");
+}
+
+TEST_F(Autopilot, NoFaultLeavesTheWritesOfThreeVotersOnOneDisk) {
+  found("ab");
+  add("c");
+  form("abc");
+  stop("a", Stopping::after_fault);
+  form("bc");
+  age_marks("bc");
+  stop("b", Stopping::after_fault);
+  EXPECT_EQ(voters_at('c'), "abc");
+}
+
+TEST_F(Autopilot, APairDropsAnAbsentVoterBeforeItAdmitsAThird) {
+  found("ab");
+  form("a");
+  ASSERT_EQ(voters_at('a'), "ab");
+  add("c");
+  form("ac");
+  EXPECT_EQ(voters_at('a'), "ac");
+}
+
+TEST_F(Autopilot, AClusterSizeGoesWithTheLastMemberThatSetsIt) {
+  found("abc");
+  add("d");
+  at('d').around.cluster_size = 7;
+  form("abcd");
+  ASSERT_EQ(identity('a').voters().least(), 7U);
+  form("abc");
+  EXPECT_EQ(identity('a').voters().cluster_size, 0U);
+  EXPECT_EQ(voters_at('a'), "abc");
+}
+
 // The full disk of a C node stopped the saves of the only BEAM.
 TEST(AutopilotRules, AVoterThatIsNotNeededLosesItsVoteIfItsDiskStopsTheSaves) {
   const auto after_failure = [](const char* names, std::size_t cluster_size, const char* failing) {
     Voters voters{.current = set_of(names)};
     voters.cluster_size = cluster_size;
-    const Intentions now{set_of(names), {}, {}, set_of(names), cluster_size, set_of(failing)};
-    const auto joint = next_change(voters, now, {});
+    const Intentions now{
+        .members = set_of(names), .beams = set_of(names), .cluster_size = cluster_size};
+    const VoterFacts facts{.failing = set_of(failing)};
+    const auto joint = next_change(voters, now, facts);
     if (!joint) return letters_of(voters.current);
 
     voters.current = joint->current;
-    EXPECT_FALSE(next_change(voters, now, {})) << "the vote comes back at once";
+    EXPECT_FALSE(next_change(voters, now, facts)) << "the vote comes back at once";
     return letters_of(voters.current);
   };
   EXPECT_EQ(after_failure("ab", 1, "b"), "a");
@@ -81,16 +167,19 @@ TEST_F(Autopilot, ADeadVoterIsReplacedAndFencedWhenItReturns) {
   EXPECT_EQ(at('a').times_fenced, 1);
 }
 
-TEST_F(Autopilot, TheVotersNeverShrinkBelowTheClusterSizeOfAnyMember) {
+TEST_F(Autopilot, TheVotersNeverShrinkBelowTheClusterSizeOfAMemberThatIsUp) {
   found("abcdef");
   at('f').around.cluster_size = 5;
   observe('f');
   core('f').renew();
   perform('f');
   settle();
-  form("abcd");
-  expect_active("abcd");
+  form("abcf");
+  expect_active("abcf");
   EXPECT_EQ(voters_at('a').size(), 5U);
+  form("abc");
+  expect_active("abc");
+  EXPECT_EQ(voters_at('a').size(), 3U);
 }
 
 TEST_F(Autopilot, AMinorityPromotesNobodyAndAllOfItKnowWhy) {

@@ -22,7 +22,7 @@ class MixedRing : public ViewMembers {
     return view_at(side[0]) == side && core(side[0]).phase() == Phase::active;
   }
   void stop(char name) {
-    at(name).around.stops = true;
+    at(name).around.stop = Stopping::gracefully;
     observe(name);
     settle();
   }

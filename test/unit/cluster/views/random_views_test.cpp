@@ -43,7 +43,8 @@ class RandomViews : public ViewMembers {
       at(one).around.retires = !at(one).around.retires;
       observe(one);
     } else if (dice < 25) {
-      at(one).around.stops = !at(one).around.stops;
+      at(one).around.stop =
+          at(one).around.stop == Stopping::no ? Stopping::gracefully : Stopping::no;
       observe(one);
     } else if (dice < 33) tick(one);
     else if (dice < 45) write(one);

@@ -118,6 +118,19 @@ TEST(ViewFile, OfVersion2Loads) {
   EXPECT_EQ(decode_whole(write_view_file(record)).value(), decode_whole(file).value());
 }
 
+// From OTP 25, likewise, with the replicas [{a@h, 5}, {b@h, 6}, {a@h, -1}, {b@h, -2}].
+TEST(ViewFile, OfVersion2WithMarksLoads) {
+  const Bytes file = test::from_hex(
+      "836809771473757065727669736f7272696e675f76696577736102611361046805614d61036c0000000277036140"
+      "6877036240686a6a68046c000000046802770361406861056802770362406861066802770361406862ffffffff68"
+      "02770362406862fffffffe6a6a6a610061056108610977076c6561726e6572");
+  const ViewRecord record = read_view_file(file).value();
+  EXPECT_EQ(record.voters.marks, (VoterMarks{nodes("['a@h']"), nodes("['b@h']")}));
+  EXPECT_EQ(record.voters.name_of(ReplicaId{5}), atom("a@h"));
+  EXPECT_EQ(record.voters.name_of(ReplicaId{6}), atom("b@h"));
+  EXPECT_EQ(decode_whole(write_view_file(record)).value(), decode_whole(file).value());
+}
+
 // From OTP 25, likewise: {supervisorring_lineage, 1, {9, 7, 20, 5, [{a@h, 11}],
 // [{7, 4, [11, 12, 13]}]}}.
 const Bytes kLineageVersion1 = test::from_hex(

@@ -98,26 +98,25 @@ TEST_F(RecordedHolders, ChildrenKeepTheirStateAsMembersJoinAndLeave) {
 TEST_F(RecordedHolders, RequestsGoToTheHolderWhileItsHandoffsFailAndAreRetriedWithBackoff) {
   run_at_a(10);
   at("b").fail_starts = true;
-  std::map<Term, std::vector<Instant>, Precedes> offered;
+  const Instant began = now;
+  std::vector<Instant> times;  // of the offers after the first wave
   lost = [&](const Message& message) {
-    if (is_step<handoff::Offer>(message))
-      offered[std::get<handoff::Message>(message.body).id].push_back(now);
+    if (is_step<handoff::Offer>(message) && now > began) times.push_back(now);
     return false;
   };
   ring({"a", "b"});
-  wait(seconds(120));
+  wait(seconds(300));
   const Term id = a_child_of("b");
   EXPECT_EQ(route("b", id), "a");
   EXPECT_EQ(route("b", id, Need::start), "a");
   EXPECT_EQ(route("a", id), "here");
-  const std::vector<Instant>& times = offered[id];
-  ASSERT_GE(times.size(), 10u);
-  EXPECT_LE(times[1] - times[0], 2 * kFirstRetry);
-  for (std::size_t i = 3; i < times.size(); ++i)
-    EXPECT_EQ(times[i] - times[i - 1], std::min(2 * (times[i - 1] - times[i - 2]), kLastRetry));
+  std::vector<std::int64_t> pauses;
+  for (Instant last = began; const Instant time : times)
+    pauses.push_back(std::chrono::round<seconds>(time - std::exchange(last, time)).count());
+  EXPECT_EQ(pauses, (std::vector<std::int64_t>{1, 2, 4, 8, 16, 32, 60, 60, 60}));
 
   at("b").fail_starts = false;
-  wait(kLastRetry);
+  wait(kLastPauseAfterRefusal);
   EXPECT_EQ(route("b", id), "here");
   EXPECT_EQ(route("a", id), "b");
   EXPECT_EQ(states_of_7(), 10);

@@ -361,7 +361,8 @@ TEST_F(RingMembership, TheHashFormatIsLearntFromTheRingAndKept) {
   start(kB, kA);
   ASSERT_TRUE(agree({kA, kB}, seconds(1))) << state();
   EXPECT_EQ(members[kB].view->format(), HashFormat::minor_version_2);
-  EXPECT_EQ(net.files(kB)["ring.supervisorring"], "{supervisorring, 1, #{hash_format => 26}}.\n");
+  EXPECT_EQ(read_ring_facts(net.files(kB)["ring.supervisorring"]).value(),
+            (RingFacts{HashFormat::minor_version_2, atom(kB)}));
   start(kC, kA, {}, HashFormat::minor_version_1);
   net.advance(seconds(1));
   ASSERT_TRUE(net.halted().contains(kC)) << state();

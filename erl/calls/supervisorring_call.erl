@@ -498,7 +498,14 @@ find_at_owner(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
                            false -> {place_at(owner(Request), Request), over}
                        end,
     supervisorring_places:learn({Sup, Id}, Place),
-    go(Place, Request#request{guess = Guessed}).
+    go_in_turn(Place, Request#request{guess = Guessed}).
+
+%% A cast must not go to a member that may have left during the wait.
+go_in_turn({gate, Node} = Place, #request{what = {call, _}} = Call) ->
+    _ = await_turn(Node, find, Call),
+    go(Place, Call);
+go_in_turn(Place, Request) ->
+    go(Place, Request).
 
 %% `false': this node is a client.
 owner(#request{sup = Sup, id = Id} = Request) ->

@@ -96,6 +96,14 @@ Term refused_of(const SupervisorState& sup) {
   return id ? list({*id}) : Term::nil();
 }
 
+// Beside a member that stops or is drained, this one may be the only one that is ready.
+bool tries_first_child(const SupervisionState& state, const SupervisorState& sup) {
+  const auto is_leaving = [](const auto& peer) { return peer.second.leaving; };
+  return !sup.flags.on_demand && sup.local && !sup.local->has_run_plain_child() &&
+         state.draining.in_effect().empty() &&
+         std::ranges::none_of(state.peers.connected, is_leaving);
+}
+
 Term status_of(const SupervisionState& state, const SupervisorState& sup, Instant now) {
   const auto count = [](std::size_t n) { return Term::unsigned_integer(n); };
   const PlacementReport::Status moves =
@@ -128,6 +136,8 @@ Term status_of(const SupervisionState& state, const SupervisorState& sup, Instan
        {atom("quarantined"), count(failures.quarantined)},
        {atom("failures"), Term::list(std::move(failures.listed))},
        {atom("refused"), refused_of(sup)},
+       {atom("tries_first_child"),
+        Term::boolean(moves.arriving > 0 && tries_first_child(state, sup))},
        {atom("sent_back"), sent_back_of(state, sup)},
        {atom("servers_sent_back"), servers_sent_back_of(sup, now)},
        {atom("missing_code"), sup.missing_code},

@@ -339,6 +339,10 @@ void HealthAssessment::check_children(const StatusPart& supervisor) {
   else if (supervisor["checks_code"].is())
     routine("joining", "is checking its code for " + name,
             "the node does not know yet whether it has the code for the children of " + name);
+  // A start that waits for a wrong host fails only after a probe would have let the deploy go on.
+  if (supervisor["tries_first_child"].is() && supervisor["refused"].items().empty())
+    routine("joining", "is starting its first child of " + name,
+            "the node does not know yet whether the children of " + name + " can start here");
   for (const StatusPart& id : supervisor["refused"].items())
     not_serving("children_refused", "cannot start the children of " + name,
                 "child " + to_text(id.term, 300) + " of " + name +

@@ -63,8 +63,11 @@ a_node_whose_children_fail_is_not_ready(_Config) ->
     in(A, fun() -> [{ok, _} = supervisorring:start_child(feeds, Spec(N)) || N <- seq(20)] end),
 
     #{node := Node} = B = embedded_kit:boot("b", [A], ?ENV),
-    Define(B, "{error, wrong_password}"),
+    Define(B, "eventually:eventually(fun() -> persistent_term:get(answered, false) end),"
+              " {error, wrong_password}"),
     server_kit:supervise(B, [{name, feeds}]),
+    await_unready(Node, "whether the children of feeds can start here"),
+    in(B, fun() -> persistent_term:put(answered, true) end),
     await_unready(Node, "nor any other has started here"),
     eventually(fun() -> dropin_kit:lines(B, "wrong_password") =/= [] end, true),
     embedded_kit:await_ready(A),

@@ -42,7 +42,7 @@ rounds() ->
      ['Elixir.NanoRing.Events', supervisorring_relays, 'counters.GlobalSup', watcher],
      ['Elixir.Supervisorring.Events', supervisorring_port, 'counters.ChildManager'],
      [supervisorring_member_sup, guard, 'Elixir.Supervisorring.App.Sup.SuperSup'],
-     [supervisorring_own_events, supervisorring_admission, supervisorring_stalled]].
+     [supervisorring_own_events], [supervisorring_admission], [supervisorring_stalled]].
 
 survives(Victim, A, B, Count) ->
     ct:log("killing ~p", [Victim]),

@@ -136,6 +136,10 @@ Term VoterChange::surplus_stopper() const {
 
 // One disk of a pair may acknowledge writes anyway, so the cause of the stop does not matter.
 Term VoterChange::leaver_of_pair() const {
+  // While both are up, each write would wait for both disks.
+  const NodeSet failing = common(all_, facts_.failing);
+  if (failing.size() == 1 && absent_.empty() && now_.stopping.empty()) return first_of(failing);
+
   const Term stopping = first_of(common(all_, now_.stopping));
   return stopping.is_nil() ? first_of(common(all_, voters_.marks.stopped)) : stopping;
 }

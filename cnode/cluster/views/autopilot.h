@@ -8,7 +8,7 @@
 //
 // Without a `cluster_size`, the voters also shrink below three. A voter then loses its vote if
 //
-//   pair       it stops, or is down while a third member wants a vote, and there are two voters
+//   pair       it is one of two, and stops, cannot write, or is down while a third wants a vote
 //   replaced   it stops gracefully, and a newcomer has not replaced anybody yet
 //   needed     it has stopped gracefully, and the members that stay would be no quorum otherwise
 //   overdue    it has stopped gracefully, kVoterMarksLast ago

@@ -138,6 +138,7 @@ TEST(AutopilotRules, AVoterThatIsNotNeededLosesItsVoteIfItsDiskStopsTheSaves) {
     return letters_of(voters.current);
   };
   EXPECT_EQ(after_failure("ab", 1, "b"), "a");
+  EXPECT_EQ(after_failure("ab", 0, "b"), "a");
   EXPECT_EQ(after_failure("abcd", 3, "cd"), "abd");
   EXPECT_EQ(after_failure("abcd", 3, "d"), "abcd");
   EXPECT_EQ(after_failure("ab", 2, "b"), "ab");

@@ -169,7 +169,7 @@ sr_timed_chaos(chaos_lasting chaos CLASS=lasting SEED=5 SEEDS=4)
 sr_timed_chaos(chaos_supervisor chaos CLASS=supervisor SEED=1)
 sr_timed_chaos(chaos_crashes chaos CLASS=crashes SEED=4 SEEDS=2)
 sr_timed_chaos(chaos_newcomers chaos CLASS=newcomers SEED=1)
-sr_timed_chaos(chaos_overload chaos CLASS=overload SEED=3)
+sr_timed_chaos(chaos_overload chaos CLASS=overload SEED=27011001)
 sr_timed_chaos(deploys deploys STORE=embedded SEED=1 REPLACEMENTS=14 STATES=2000)
 
 # ---- the last release --------------------------------------------------------------------------

@@ -17,14 +17,21 @@
 -type kind() :: find | cached.
 -type way() :: {supervisorring:sup(), node()}.
 -type waiter() :: {gen_server:from(), kind(), supervisorring_deadline:t()}.
-%% A way is in the map while its probe runs. The oldest caller is at the front of its queue.
--type waiting() :: #{way() => queue:queue(waiter())}.
 
 -define(WINDOW, 2048).
-%% A node that hangs gets a window each time.
--define(PROBE_MS, 1000).
+-define(LEAST_BATCH, 64).
+%% The gossip has to get through in a second, and two round trips to a far node take almost this.
+-define(SLOW_PROBE_MS, 350).
+%% A node that hangs gets a batch each time.
+-define(PROBE_MS, 2000).
 %% A caller that has more time then joins the queue again, so the queue keeps no killed callers.
 -define(WAIT_MS, 5000).
+
+-record(probe, {began = erlang:monotonic_time(millisecond) :: integer(),
+                %% It is the cost of the callers that were let go ahead of this probe.
+                batch = ?WINDOW div 4 :: pos_integer(),
+                callers = queue:new() :: queue:queue(waiter())}). % the oldest first
+-type waiting() :: #{way() => #probe{}}.
 
 -spec start_link() -> {ok, pid()} | {error, term()}.
 start_link() ->
@@ -75,8 +82,8 @@ init([]) ->
 
 -spec handle_call(term(), gen_server:from(), waiting()) -> {noreply, waiting()}.
 handle_call({wait, Way, Kind, Until}, From, Before) ->
-    #{Way := Queue} = Waiting = probe(Way, Before),
-    {noreply, Waiting#{Way := queue:in({From, Kind, Until}, Queue)}};
+    #{Way := #probe{callers = Callers} = Probe} = Waiting = probe(Way, Before),
+    {noreply, Waiting#{Way := Probe#probe{callers = queue:in({From, Kind, Until}, Callers)}}};
 handle_call(_Unknown, _From, Waiting) ->
     {noreply, Waiting}.
 
@@ -87,20 +94,28 @@ handle_cast(_Unknown, Waiting) -> {noreply, Waiting}.
 -spec handle_info(term(), waiting()) -> {noreply, waiting()}.
 handle_info({{probed, Way}, _Monitor, process, _, gone}, Waiting) ->
     true = ets:delete(?MODULE, Way),
-    _ = [gen_server:reply(From, gone) || {From, _, _} <- queue:to_list(map_get(Way, Waiting))],
+    #{Way := #probe{callers = Callers}} = Waiting,
+    _ = [gen_server:reply(From, gone) || {From, _, _} <- queue:to_list(Callers)],
     {noreply, maps:remove(Way, Waiting)};
 handle_info({{probed, Way}, _Monitor, process, _, _}, Before) ->
-    {Queue, Waiting} = maps:take(Way, Before),
-    case admit(without_late(Queue), 0) of
-        {0, _Empty} ->
+    {#probe{callers = Callers} = Probe, Waiting} = maps:take(Way, Before),
+    Batch = next_batch(Probe),
+    case admit(without_late(Callers), Batch) of
+        {Batch, _Empty} ->
             true = ets:delete(?MODULE, Way),
             {noreply, Waiting};
-        {Sent, Rest} ->
-            true = ets:insert(?MODULE, {Way, Sent}),
-            {noreply, (probe(Way, Waiting))#{Way := Rest}}
+        {Room, Rest} ->
+            true = ets:insert(?MODULE, {Way, ?WINDOW - Room}),
+            {noreply, (probe(Way, Waiting))#{Way := #probe{batch = Batch, callers = Rest}}}
     end;
 handle_info(_Unknown, Waiting) ->
     {noreply, Waiting}.
+
+next_batch(#probe{began = Began, batch = Batch}) ->
+    case erlang:monotonic_time(millisecond) - Began > ?SLOW_PROBE_MS of
+        true -> max(Batch div 2, ?LEAST_BATCH);
+        false -> min(Batch + Batch div 8, ?WINDOW)
+    end.
 
 probe(Way, Waiting) when is_map_key(Way, Waiting) ->
     Waiting;
@@ -108,7 +123,7 @@ probe(Way, Waiting) ->
     _ = try spawn_opt(fun() -> travel(Way) end, [{monitor, [{tag, {probed, Way}}]}])
         catch error:system_limit -> self() ! {{probed, Way}, none, process, none, system_limit}
         end,
-    Waiting#{Way => queue:new()}.
+    Waiting#{Way => #probe{}}.
 
 %% Both requests are answered at once, and any answer will do. A legacy node has no gate, and the
 %% second request would crash its supervisor.
@@ -127,15 +142,15 @@ without_late(Queue) ->
         false -> Queue
     end.
 
-admit(Queue, Sent) ->
-    case Sent < ?WINDOW andalso queue:out_r(Queue) of
+admit(Queue, Room) ->
+    case Room > 0 andalso queue:out_r(Queue) of
         {{value, {From, Kind, _} = Waiter}, Rest} ->
             case is_late(Waiter) of
-                true -> admit(Rest, Sent);
-                false -> gen_server:reply(From, ok), admit(Rest, Sent + cost(Kind))
+                true -> admit(Rest, Room);
+                false -> gen_server:reply(From, ok), admit(Rest, Room - cost(Kind))
             end;
         _ ->
-            {Sent, Queue}
+            {Room, Queue}
     end.
 
 is_late({_From, _Kind, Until}) -> supervisorring_deadline:left(Until) =:= 0.

@@ -46,9 +46,8 @@ defmodule Chaos.Overload.Burst do
 
   @doc "Makes requests at that rate, and returns how many a second were made and were useful."
   def offer(work, rate, ms) do
-    # Requests arrive however busy the node is.
-    Process.flag(:priority, :high)
     burst = %{work: work, rate: rate, began: now(), ms: ms, counts: :counters.new(3, [])}
+    :persistent_term.put(__MODULE__, burst.counts)
     offer_due(burst, 0)
 
     per_second = &div(:counters.get(burst.counts, &1) * 1000, ms)
@@ -58,7 +57,7 @@ defmodule Chaos.Overload.Burst do
   defp offer_due(%{counts: counts} = burst, earlier) do
     elapsed = min(now() - burst.began, burst.ms)
     due = div(elapsed * burst.rate, 1000)
-    room = @max_open - (:counters.get(counts, 1) - :counters.get(counts, 2))
+    room = @max_open - open()
 
     for _ <- 1..min(due - earlier, room)//1 do
       :counters.add(counts, 1, 1)
@@ -74,6 +73,12 @@ defmodule Chaos.Overload.Burst do
       Process.sleep(5)
       offer_due(burst, due)
     end
+  end
+
+  @doc "Returns how many requests of the last burst have not returned yet."
+  def open do
+    counts = :persistent_term.get(__MODULE__)
+    :counters.get(counts, 1) - :counters.get(counts, 2)
   end
 
   def hot_ids, do: for(number <- 1..@hot_ids, do: {:hot, number})

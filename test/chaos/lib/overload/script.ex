@@ -110,6 +110,13 @@ defmodule Chaos.Overload.Script do
       round,
       for(supervisor <- [Bells, Sound], id <- Burst.hot_ids(), do: {supervisor, id})
     )
+
+    # Casts and starts are never given up, and the rest of them would spoil the next capacity.
+    for member <- @callers do
+      Await.within(60_000, "all requests return", fn ->
+        with 0 <- Cluster.call(member, Burst, :open, []), do: :ok
+      end)
+    end
   end
 
   defp capacity(work) do

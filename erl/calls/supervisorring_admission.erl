@@ -111,10 +111,12 @@ handle_info({{probed, Way}, _Monitor, process, _, _}, Before) ->
 handle_info(_Unknown, Waiting) ->
     {noreply, Waiting}.
 
+%% A probe that has timed out shows a node that hangs, which a smaller batch would not help.
 next_batch(#probe{began = Began, batch = Batch}) ->
-    case erlang:monotonic_time(millisecond) - Began > ?SLOW_PROBE_MS of
-        true -> max(Batch div 2, ?LEAST_BATCH);
-        false -> min(Batch + Batch div 8, ?WINDOW)
+    case erlang:monotonic_time(millisecond) - Began of
+        Ms when Ms >= ?PROBE_MS -> Batch;
+        Ms when Ms > ?SLOW_PROBE_MS -> max(Batch div 2, ?LEAST_BATCH);
+        _ -> min(Batch + Batch div 8, ?WINDOW)
     end.
 
 probe(Way, Waiting) when is_map_key(Way, Waiting) ->
